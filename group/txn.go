@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -24,7 +25,10 @@ const (
 // all. A query that Waits must come alone. Only the leader answers anything but a Scan
 // or a Local query. w is as for ReadFor. Any error means: ask again.
 func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Query) ([]txn.Answer, error) {
-	if slices.ContainsFunc(queries, func(q txn.Query) bool { return q.Kind == txn.Load && !q.Local || q.Kind == txn.LogTime }) {
+	needsClock := func(q txn.Query) bool {
+		return q.Kind == txn.Load && !q.Local || q.Kind == txn.LogTime || q.Kind == txn.AwaitPatterns
+	}
+	if slices.ContainsFunc(queries, needsClock) {
 		if err := g.awaitClock(ctx); err != nil {
 			return nil, err
 		}
@@ -36,6 +40,8 @@ func (g *Group) Query(ctx context.Context, w consensus.Witness, queries []txn.Qu
 	case len(queries) != 1 || !queries[0].Waits() || g.behindParts(&queries[0]):
 	case queries[0].Kind == txn.LogTime:
 		g.awaitTurn(ctx, &queries[0])
+	case queries[0].Kind == txn.AwaitPatterns:
+		g.awaitPatterns(ctx, &queries[0])
 	case queries[0].Lease > 0:
 		return g.reserveAndQuery(ctx, w, queries)
 	case !g.reservedByOther(queries[0].Ops, queries[0].Owner):
@@ -133,6 +139,20 @@ func (g *Group) awaitTurn(ctx context.Context, q *txn.Query) {
 		g.reserved.Release(q.Owner)
 	}
 	g.awaitKeys(ctx, q, false)
+}
+
+// awaitPatterns waits a while for what is in the way of a hold. The writers that the last hold has
+// kept waiting go next, or a series of walks would starve them.
+func (g *Group) awaitPatterns(ctx context.Context, q *txn.Query) {
+	free := g.awaitUnlocked(ctx, func(*txn.Table) bool { return g.published.Load().View.InTheWay(q) != nil })
+	if !free || !q.Drain || g.reserved.Empty() {
+		return
+	}
+	queueing, cancel := context.WithTimeout(ctx, lockTimeout)
+	defer cancel()
+	behind := txn.Query{Kind: txn.LogTime, Ops: g.reserved.Matching(q), Owner: txn.Owner{Origin: rand.Uint64(), Num: 1}, Queue: true}
+	g.reserved.Acquire(queueing, &behind)
+	g.reserved.Release(behind.Owner)
 }
 
 // awaitKeys waits a while for the locks that keep the keys of a Load from being read, or written.

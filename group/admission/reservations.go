@@ -49,6 +49,13 @@ func (t *Reservations) Refuses(s *txn.Step) bool {
 	return t.table.Refuses(s)
 }
 
+// Matching is txn.Reservations.Matching.
+func (t *Reservations) Matching(q *txn.Query) []txn.Op {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.table.Matching(q)
+}
+
 // Draining is txn.Reservations.Draining.
 func (t *Reservations) Draining() bool {
 	now := t.lock()

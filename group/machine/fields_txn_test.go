@@ -196,6 +196,36 @@ func TestFieldExpiresDuringACopy(t *testing.T) {
 	}
 }
 
+func TestFieldExpiresAfterItWasCounted(t *testing.T) {
+	for _, line := range []string{"HLEN b", "HGETALL b", "HKEYS b", "HVALS b", "HSCAN b 0", "HRANDFIELD b 5", "DUMP b"} {
+		for passed, want := range map[int64]error{9: nil, 10: txn.ErrConflict} {
+			c := newSkewedCluster(t)
+			c.fill(1)
+			c.advance(0, 10)
+			a, _ := c.start(line)
+			c.advance(0, passed)
+			c.commit(a, want)
+		}
+	}
+}
+
+func TestReadersWaitForAFieldUnderAPattern(t *testing.T) {
+	c := newSkewedCluster(t)
+	c.fill(1)
+	g := c.groups[0]
+	g.step(machine.EncodeUpgrade(1000, version.CheckedWalks))
+	hold := txn.Step{Kind: txn.Prepare, ID: txn.ID{Seq: 1}, Stamp: 1000, Owner: txn.Owner{Num: 1}, Part: 1, Link: txn.PatternHold, Ops: []txn.Op{{Key: kv.Key{Name: "*"}}}}
+	if err := c.Send([]txn.Step{hold})[0]; err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []machine.Code{machine.OK, machine.Locked} {
+		c.advance(0, 5)
+		if code, _ := g.machine.Publish().Read(g.rows, 0, mustParse(t, "HGET b 0")); code != want {
+			t.Errorf("at %d: %v", c.clocks[0], code)
+		}
+	}
+}
+
 func TestHeldFieldsOutlastTheirTime(t *testing.T) {
 	for _, recovered := range []bool{false, true} {
 		c := newSkewedCluster(t)

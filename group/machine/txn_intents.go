@@ -35,6 +35,10 @@ func (m *Machine) splitIntents(tx Tx, wide ...*txn.Record) {
 // putByShard stores an intent for each shard of a wide one. Its ops are ordered by shard, so each
 // keeps the ID that is reserved for its collection.
 func (m *Machine) putByShard(tx Tx, wide *txn.Record) {
+	if wide.Link == txn.PatternHold {
+		m.holdByShard(tx, *wide)
+		return
+	}
 	ops := map[shard.ID][]txn.Op{}
 	for _, op := range wide.Ops {
 		s := op.Shard(m.state.Config.Map())

@@ -20,6 +20,9 @@ const (
 // leader's running clock, or 0.
 func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 	a := txn.Answer{Clock: v.clock, Now: max(now, v.clock), Offset: v.offset, Position: v.history.End(), Here: true}
+	if q.Kind == txn.AwaitPatterns {
+		return v.answerPatterns(q, a)
+	}
 	if q.Kind == txn.Load {
 		a.States = make([]txn.State, 0, len(q.Ops))
 	}
@@ -93,7 +96,7 @@ func (v *View) refuse(q *txn.Query, holder *txn.Record, now int64) txn.Answer {
 // keeps the query from using it, if any.
 func (v *View) lookUp(stored *countedRows, q *txn.Query, op *txn.Op, at int64) (kv.View, txn.State, *txn.Record) {
 	state, expired := stored.state(op.Key, at, q.Kind == txn.Load && v.shards[stored.shard].watched || op.Watched)
-	expired = expired || v.txns.HoldsExpiredField(op.Key, q.Owner, v.clock)
+	expired = expired || v.txns.HoldsExpiredField(op.Key, &state.Value, q.Owner, v.clock)
 	for rec, i := range v.txns.Obstacles(op.Key, q.Owner) {
 		switch held := &rec.Ops[i]; {
 		case !held.Exclusive() && !q.Exclusive && !expired:
@@ -191,7 +194,7 @@ func (v *View) readMeetsLock(r Reader, s shard.ID, c kv.Command) bool {
 // lockedForReaders also counts a shared lock once its key has expired, because the transaction
 // may yet commit as if it had not.
 func lockedForReaders(locks *txn.Table, stored *rows, key kv.Key, now int64) bool {
-	_, expired := stored.state(key, now, false)
-	expired = expired || locks.HoldsExpiredField(key, txn.Owner{}, now)
+	state, expired := stored.state(key, now, false)
+	expired = expired || locks.HoldsExpiredField(key, &state.Value, txn.Owner{}, now)
 	return locks.Blocks(key, expired)
 }

@@ -53,7 +53,7 @@ func (m *Machine) putRecord(tx Tx, rec *txn.Record) {
 	for at := 0; at < len(data); at += recordPiece {
 		tx.Put(m.pieceRow(rec, at), data[at:min(at+recordPiece, len(data))])
 	}
-	m.txns.Add(rec)
+	m.txns.Add(rec, m.state.Config.Map())
 	m.view = nil
 }
 
@@ -76,7 +76,7 @@ func (m *Machine) loadRecords(r Reader, prefix []byte) (err error) {
 		if rec, bad := txn.DecodeRecord(data); bad != nil {
 			err = unknownRow(first, bad)
 		} else {
-			m.txns.Add(rec)
+			m.txns.Add(rec, m.state.Config.Map())
 		}
 	}
 	r.Scan(prefix, prefix, func(row, value []byte) bool {

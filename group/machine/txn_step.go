@@ -92,6 +92,9 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	if m.yieldsToFlush(step) {
 		return txn.Busy
 	}
+	if step.Link == txn.PatternHold {
+		return m.validatePatterns(step)
+	}
 	for i := range step.Ops {
 		op := &step.Ops[i]
 		s := op.Shard(m.state.Config.Map())
@@ -107,7 +110,7 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 		if op.Level > txn.Blind || op.Watched {
 			state, expired = newRows(tx, s, m.state.Shards[s].Birth, m.generations(s)).state(op.Key, now, op.Watched)
 		}
-		expired = expired || m.txns.HoldsExpiredField(op.Key, step.Owner, m.clock)
+		expired = expired || m.txns.HoldsExpiredField(op.Key, &state.Value, step.Owner, m.clock)
 		if m.txns.BlocksOwner(op.Key, step.Owner, op.Exclusive() || expired) && !m.txns.LockedByOtherPart(step, op.Key) {
 			return txn.Busy
 		}
@@ -144,6 +147,9 @@ func (m *Machine) applyOps(tx Tx, rec *txn.Record) {
 // the lane, which aborts it.
 func (m *Machine) finish(tx Tx, b *Batch) BatchReply {
 	rec, resolves := m.txns.Get(b.Shard, b.Step.ID), b.Step.Kind == txn.Apply || b.Step.Kind == txn.Rollback
+	if b.Step.Kind == txn.Rollback && m.hasWideHold(b.Step.ID) {
+		return verdictReply(m.releasePatterns(tx, b.Step))
+	}
 	switch whole := rec != nil && rec.Wide(); {
 	case b.Step.Wide() && !whole:
 		return verdictReply(txn.Conflict) // its sender asks each shard

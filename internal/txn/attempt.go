@@ -17,7 +17,7 @@ type Cluster interface {
 	Version() version.Cluster
 	// Group returns the group that probably serves a shard.
 	Group(shard.ID) shard.GID
-	// Query asks each query's Group, or that of its first key, once unless it says Retry.
+	// Query asks each query's Group, or that of its Route, once unless it says Retry.
 	// An Answer with a Code is an error. A follower may answer a Scan or what is Local.
 	Query([]Query) ([]Answer, error)
 	// Send repeats each step until it has a verdict or the time is up. Any error but
@@ -63,6 +63,7 @@ type Attempt struct {
 	receipts []Receipt
 	lease    lease
 	holds    holds
+	walks    walks
 	cleanup  func(Cluster) error
 }
 

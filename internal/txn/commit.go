@@ -45,6 +45,7 @@ func (a *Attempt) Validate() error {
 	for wave := range waves(queries, waveKeys) {
 		a.query(wave)
 	}
+	a.confirmHolds()
 	return a.err
 }
 
@@ -60,6 +61,7 @@ func (a *Attempt) Commit(id ID) error {
 	for _, w := range a.overlay.Writes() {
 		a.keys[kv.Key{DB: w.DB, Name: string(w.Key)}].op.Write = &w
 	}
+	a.passTurn()
 	keys := a.withReceiptKey(a.involved())
 	if err := checkSize(sizeOf(opsOf(keys))); err != nil {
 		return err
@@ -205,6 +207,9 @@ func (a *Attempt) Finish() (tasks []func(Cluster) error) {
 		})
 	}
 	if task := a.releaseHolds(); task != nil {
+		tasks = append(tasks, task)
+	}
+	if task := a.releasePatterns(); task != nil {
 		tasks = append(tasks, task)
 	}
 	if a.cleanup != nil {

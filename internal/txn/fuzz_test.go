@@ -47,9 +47,13 @@ func FuzzPart(f *testing.F) {
 	fuzzCodec(f, Step{Kind: Prepare, Ops: someOps, Part: 2, Link: Complete}, (*Step).Append, ReadStep)
 }
 
+func FuzzPatternHold(f *testing.F) {
+	fuzzCodec(f, Step{Kind: Prepare, Shard: 2, Covered: []shard.ID{2, 300}, Ops: someOps, Part: 2, Link: PatternHold}, (*Step).Append, ReadStep)
+}
+
 func FuzzQuery(f *testing.F) {
 	r := kv.Range{From: []byte("a"), To: []byte("b"), Reverse: true, Hint: 3}
-	fuzzCodec(f, Query{Scan, someOps, true, Owner{1, 2}, false, true, 500, false, true, true, true, 77, r, Position{4, 5}, false, false, 0, false, nil}, (*Query).Append, ReadQuery)
+	fuzzCodec(f, Query{Scan, someOps, true, Owner{1, 2}, false, true, 500, false, true, true, true, 77, r, Position{4, 5}, 0, false, false, 0, false, nil}, (*Query).Append, ReadQuery)
 }
 
 func FuzzAnswer(f *testing.F) {

@@ -88,6 +88,7 @@ func (tx *Tx) Progress() error {
 // renew tells the leaders, if it is time, that the attempt advances. Since only work calls it,
 // the lease of an attempt that has stalled runs out.
 func (a *Attempt) renew() {
+	a.keepPatterns()
 	if !a.renews() || a.err != nil {
 		return
 	}

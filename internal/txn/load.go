@@ -150,7 +150,7 @@ func (a *Attempt) loadMissing(missing []*key, full, first bool) {
 // request sends Loads to each group. Only an attempt's first request queues for
 // reservations, and does so in the order of the groups, so no two wait for each other.
 func (a *Attempt) request(keys []*key, full, first bool) {
-	groups := groupBy(keys, func(k *key) shard.GID { return a.cluster.Group(k.shard) })
+	groups := groupBy(keys, a.queueOrder)
 	if a.plan.loadsByShard() {
 		groups = groupBy(keys, func(k *key) shard.ID { return k.shard })
 	}
@@ -165,12 +165,12 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 		_, known := a.leaders[gids[i]]
 		queries[i] = Query{
 			Kind: Load, Ops: opsOf(keys), Linearizable: a.atomic, Owner: a.owner, Full: full, Retry: a.plan.loadsByShard(),
-			Exclusive: !a.plan.ReadOnly && !a.shares(keys[0]), Lease: a.plan.Lease, Priority: priority, Queue: queue,
+			Exclusive: a.exclusive(keys[0]), Lease: a.plan.Lease, Priority: priority, Queue: queue,
 			Drain: queue && a.plan.Conflicts > 0 || priority != 0, Local: known && a.plan.loadsLocally(),
 			NoTouch: a.plan.NoTouch,
 			InPlace: !a.atomic && !a.expectsRows(), // an atomic read must not fail at a later Scan
 		}
-		if a.isIdle(keys[0]) {
+		if a.unreserved(keys[0]) {
 			queries[i].Lease = 0
 		}
 		if queries[i].Lease > 0 {
@@ -194,13 +194,27 @@ func (a *Attempt) request(keys []*key, full, first bool) {
 	}
 }
 
-func (a *Attempt) shares(k *key) bool {
-	return a.plan.Lease == 0 && slices.Contains(a.plan.Shared, k.op.Key) || a.isIdle(k)
+// queueOrder returns the group of a key. Turn comes before all groups, so that those who wait for it reserve nothing.
+func (a *Attempt) queueOrder(k *key) int64 {
+	if k.op.Key == Turn {
+		return -1
+	}
+	return int64(a.cluster.Group(k.shard))
 }
+
+func (a *Attempt) exclusive(k *key) bool { return k.op.Key == Turn || !a.plan.ReadOnly && !a.shares(k) }
+
+func (a *Attempt) shares(k *key) bool {
+	return a.plan.Lease == 0 && slices.Contains(a.plan.Shared, k.op.Key) || a.unreserved(k)
+}
+
+// unreserved says whether a Load ignores the reservations of a key. Those under the attempt's own
+// pattern belong to writers that wait for it.
+func (a *Attempt) unreserved(k *key) bool { return a.isIdle(k) || a.walks.held.cover(k.op.Key) }
 
 // sharedApart divides groups of keys, since a Load is exclusive for all its keys or for none.
 func (a *Attempt) sharedApart(groups [][]*key) (divided [][]*key) {
-	if len(a.plan.Shared)+len(a.idleKeys()) == 0 {
+	if len(a.plan.Shared)+len(a.idleKeys())+len(a.walks.held) == 0 {
 		return groups
 	}
 	for _, keys := range groups {

@@ -26,6 +26,8 @@ type Plan struct {
 	Began  int64 // when the transaction arrived, in µs since the Unix epoch; see Query.Priority
 	HoldID ID    // set it if WantsHolds; no other attempt may use its lane until Finish
 
+	IDs IDSource // for the holds of a body that walks
+
 	PartWeight int                // in the place of partWeight, so that a simulator's small transactions have parts
 	Now        func() int64       // optional; a steady clock in ms, without which no lease is renewed
 	Memory     Memory             // optional

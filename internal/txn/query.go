@@ -21,6 +21,9 @@ const (
 	Release                   // end the Owner's reservations
 	Renew                     // give them a new Lease; since cluster version 5
 	LogTime                   // only the clocks, with Queue once the keys are free; since cluster version 6
+	// AwaitPatterns asks for the clocks once nothing is in the way of a PatternHold with its Ops.
+	// With Drain, those who have reserved matching keys go first. It needs cluster version 9.
+	AwaitPatterns
 )
 
 const (
@@ -58,6 +61,7 @@ type Query struct {
 
 	Range kv.Range // for Scan; its Hint limits the rows
 	Since Position // for Validate
+	Shard shard.ID // for AwaitPatterns
 
 	Retry bool // the Cluster repeats it until it is served; not encoded
 	Local bool // a replica on the coordinator's node may answer this Load; not encoded
@@ -77,6 +81,14 @@ type Query struct {
 // older than the intent, so that its validation must meet the lock or the Apply.
 func (q *Query) ReadsThrough(rec *Record) bool {
 	return q.Committed != nil && rec.Readable() && (q.Kind != Validate || !q.Full) && q.Committed(rec.ID)
+}
+
+// Route returns the shard whose group answers the query.
+func (q *Query) Route(m shard.Map) shard.ID {
+	if q.Kind == AwaitPatterns {
+		return q.Shard
+	}
+	return q.Ops[0].Shard(m)
 }
 
 // Waits says whether the answer may take long, so that the query must travel alone.
@@ -132,6 +144,9 @@ func (q *Query) Append(b []byte) []byte {
 	} else {
 		b = binary.AppendVarint(append(b, kind|withPriority), q.Priority)
 	}
+	if q.Kind == AwaitPatterns {
+		b = binary.AppendUvarint(b, uint64(q.Shard))
+	}
 	b = appendOps(b, q.Ops)
 	for _, flag := range q.flags() {
 		b = wire.AppendBool(b, *flag)
@@ -148,11 +163,14 @@ func (q *Query) flags() [6]*bool {
 func ReadQuery(r *wire.Reader) Query {
 	kind := r.Byte()
 	q := Query{Kind: QueryKind(kind &^ (withPriority | withoutRows | withoutTouch)), NoRows: kind&withoutRows != 0, NoTouch: kind&withoutTouch != 0}
-	if q.Kind > LogTime {
+	if q.Kind > AwaitPatterns {
 		r.Fail("query of kind %d", kind)
 	}
 	if kind&withPriority != 0 {
 		q.Priority = r.Varint()
+	}
+	if q.Kind == AwaitPatterns {
+		q.Shard = shard.ReadID(r)
 	}
 	q.Ops = readOps(r)
 	if len(q.Ops) == 0 {

@@ -39,7 +39,7 @@ func (rec *Record) CollectionID(op int) uint64 {
 func (rec *Record) Readable() bool { return rec.FirstID != 0 && rec.Bytes <= readableBytes }
 
 // IsHold says whether the record is a hold, which locks keys but never writes them.
-func (rec *Record) IsHold() bool { return rec.Link == Hold }
+func (rec *Record) IsHold() bool { return rec.Link == Hold || rec.Link == PatternHold }
 
 // IsIntent says whether the record has writes or locks of a transaction that may commit.
 func (rec *Record) IsIntent() bool { return rec.Kind == Prepare && !rec.IsHold() }

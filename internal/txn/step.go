@@ -74,6 +74,9 @@ const (
 	Continued             // further writes to the shard follow
 	Complete              // only empty parts may follow
 	Hold                  // the part belongs to no commit, and stops time for its keys; since cluster version 5
+	// PatternHold is a Hold on all keys that match its ops, whose names are patterns. It may be
+	// wide, and a shard need not have the parts before it. It needs cluster version 9.
+	PatternHold
 )
 
 // Step is a logged message to one shard.
@@ -171,6 +174,8 @@ func (s *Step) Place() ID {
 // Version returns the cluster version that the step needs, apart from its commands.
 func (s *Step) Version() version.Cluster {
 	switch {
+	case s.Link == PatternHold:
+		return version.CheckedWalks
 	case s.Wide():
 		return version.SpanningBatches
 	case s.Link == Hold:
@@ -209,15 +214,15 @@ func (s *Step) ElementWrites() (n int) {
 
 // Append appends the encoding of s.
 func (s *Step) Append(b []byte) []byte {
+	if s.Wide() {
+		b = appendShards(append(b, byte(wideStep)), s.Covered)
+	}
 	switch {
 	case len(s.Receipts) > 0:
 		b = binary.AppendUvarint(append(b, byte(commitWithReceipts)), uint64(len(s.Receipts)))
 		for i := range s.Receipts {
 			b = s.Receipts[i].Append(b)
 		}
-	case s.Wide():
-		b = appendShards(append(b, byte(wideStep)), s.Covered)
-		b = append(b, byte(s.Kind))
 	case s.Part == 0:
 		b = append(b, byte(s.Kind))
 	case s.Link == Unlinked:
@@ -259,13 +264,16 @@ func ReadStep(r *wire.Reader) Step {
 	s := Step{Kind: StepKind(r.Int(int(wideStep)))}
 	if s.Kind == wideStep {
 		s.Covered = readShards(r)
-		s.Kind = StepKind(r.Int(int(Rollback)))
-		if s.Kind == Commit || s.Kind == Decide || !s.Wide() {
+		s.Kind = StepKind(r.Int(int(prepareLinked)))
+		if !slices.Contains([]StepKind{Prepare, Apply, Rollback, prepareLinked}, s.Kind) || !s.Wide() {
 			r.Fail("step of kind %d for %d shards", s.Kind, len(s.Covered))
 		}
 	}
 	if s.Kind == prepareLinked {
-		s.Link = Link(r.Int(int(Hold)))
+		s.Link = Link(r.Int(int(PatternHold)))
+		if s.Wide() && s.Link != PatternHold {
+			r.Fail("part with link %d for %d shards", s.Link, len(s.Covered))
+		}
 	}
 	if s.Kind == commitWithReceipts {
 		s.Kind = Commit

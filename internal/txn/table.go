@@ -22,6 +22,9 @@ type Table struct {
 	records *btree.BTreeG[*Record] // nil while empty
 	locks   *btree.BTreeG[lock]
 	wide    []*Record // the intents over several shards; snapshots share the slice
+
+	patterns int       // records with the link PatternHold, which have no entries in locks
+	keys     shard.Map // finds the holds of a key among those
 }
 
 type lock struct {
@@ -62,11 +65,11 @@ func (t *Table) Snapshot() Table {
 	if t.Empty() {
 		return Table{}
 	}
-	return Table{t.records.Clone(), t.locks.Clone(), t.wide}
+	return Table{t.records.Clone(), t.locks.Clone(), t.wide, t.patterns, t.keys}
 }
 
 // Add adds a record and takes its locks. Of a part it keeps only those; the writes stay in its rows.
-func (t *Table) Add(rec *Record) {
+func (t *Table) Add(rec *Record, keys shard.Map) {
 	if rec.Part > 0 {
 		rec = rec.locksOnly()
 	}
@@ -78,6 +81,11 @@ func (t *Table) Add(rec *Record) {
 	if rec.Wide() {
 		t.wide = append(slices.Clip(t.wide), rec)
 	}
+	if rec.Link == PatternHold {
+		t.patterns++
+		t.keys = keys
+		return
+	}
 	for i := range rec.Ops {
 		t.locks.ReplaceOrInsert(lock{rec.Ops[i].Key, rec, i})
 	}
@@ -87,6 +95,9 @@ func (t *Table) Add(rec *Record) {
 func (t *Table) Remove(rec *Record) {
 	for _, op := range rec.Ops {
 		t.locks.Delete(lock{key: op.Key, rec: rec})
+	}
+	if rec.Link == PatternHold {
+		t.patterns--
 	}
 	if at := slices.Index(t.wide, rec); at >= 0 {
 		t.wide = slices.Concat(t.wide[:at], t.wide[at+1:])
@@ -102,7 +113,7 @@ func (t *Table) Get(s shard.ID, id ID) *Record {
 		return nil
 	}
 	for _, rec := range t.wide {
-		if rec.ID == id && rec.Covers(s) {
+		if rec.ID == id && rec.Covers(s) && rec.Part == 0 {
 			return rec
 		}
 	}
@@ -143,7 +154,7 @@ func (t *Table) lastPart(s shard.ID, id ID) *Record {
 
 // LeavesGap says whether a step is a linked part whose shard lacks the one before.
 func (t *Table) LeavesGap(s *Step) bool {
-	if s.Link == Unlinked || s.Part == 1 {
+	if s.Link == Unlinked || s.Link == PatternHold || s.Part == 1 {
 		return false
 	}
 	last := t.lastPart(s.Shard, s.ID)
@@ -207,9 +218,10 @@ func (t *Table) BlocksOwner(key kv.Key, owner Owner, write bool) bool {
 }
 
 // HoldsExpiredField says whether another attempt may yet commit as if a field of a key had not expired.
-func (t *Table) HoldsExpiredField(key kv.Key, owner Owner, now int64) bool {
+// The hold of a pattern names no expiry, so the key's stored value tells.
+func (t *Table) HoldsExpiredField(key kv.Key, stored *kv.Value, owner Owner, now int64) bool {
 	for rec, op := range t.Obstacles(key, owner) {
-		if rec.Ops[op].Outdated(now) {
+		if rec.Ops[op].Outdated(now) || rec.Link == PatternHold && stored.FieldTimes().Due(now) {
 			return true
 		}
 	}
@@ -248,15 +260,20 @@ func (t *Table) Obstacles(key kv.Key, owner Owner) iter.Seq2[*Record, int] {
 	}
 }
 
-// Holders returns the intents that lock a key, each with the index of its op on the key.
+// Holders returns the intents that lock a key, each with the index of its op on the key. Holds come last.
 func (t *Table) Holders(key kv.Key) iter.Seq2[*Record, int] {
 	return func(yield func(*Record, int) bool) {
 		if t.Empty() {
 			return
 		}
+		more := true
 		t.locks.AscendGreaterOrEqual(lock{key: key}, func(l lock) bool {
-			return l.key == key && yield(l.rec, l.op)
+			more = l.key != key || yield(l.rec, l.op)
+			return more && l.key == key
 		})
+		if more && t.patterns > 0 {
+			t.patternHolders(key, yield)
+		}
 	}
 }
 

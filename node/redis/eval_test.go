@@ -24,6 +24,15 @@ func (directSession) Progress() error  { return nil }
 func (directSession) KeysUsed() int    { return 0 }
 func (directSession) Now(kv.Key) int64 { return 0 }
 
+func (directSession) Hold(kv.DBSet, string) error    { return nil }
+func (directSession) EarlierWrites() map[kv.Key]bool { return nil }
+
+// Stored is true for what the transaction has written too, since that is stored at once.
+func (s directSession) Stored(key kv.Key) bool {
+	p, _ := s.Exec(kv.Command{Op: kv.OpExists, DB: key.DB, Args: [][]byte{[]byte(key.Name)}})
+	return p.Int == 1
+}
+
 func (directSession) KeepReply(p kv.Reply) int { return p.Footprint() }
 
 func (directSession) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) {

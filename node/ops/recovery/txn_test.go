@@ -38,7 +38,7 @@ func TestWarningNamesShardsAndKeysOnce(t *testing.T) {
 	var in intents
 	for part := 1; part <= 3; part++ {
 		ops := []txn.Op{{Key: kv.Key{Name: "a\nb"}, Write: new(kv.Write)}, {Key: kv.Key{Name: "only read"}}}
-		table.Add(&txn.Record{Step: txn.Step{Shard: 2, Home: 1, Part: part, Link: txn.Continued, Ops: ops}})
+		table.Add(&txn.Record{Step: txn.Step{Shard: 2, Home: 1, Part: part, Link: txn.Continued, Ops: ops}}, shard.Map{})
 	}
 	for _, rec := range table.All() {
 		in = in.with(&table, rec)

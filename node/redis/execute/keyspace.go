@@ -36,11 +36,33 @@ func (s *scope) typeOf(db uint8, key []byte) string {
 	return string(s.exec(kv.Command{Op: kv.OpType, DB: db, Args: [][]byte{key}}).Data)
 }
 
-func (s *scope) wrote(db uint8, key []byte) bool { return s.written[kv.Key{DB: db, Name: string(key)}] }
+// exists says whether the transaction sees a key.
+func (s *scope) exists(db uint8, key []byte) bool {
+	return s.exec(kv.Command{Op: kv.OpExists, DB: db, Args: [][]byte{key}}).Int == 1
+}
+
+func (s *scope) wrote(db uint8, name []byte) bool {
+	key := kv.Key{DB: db, Name: string(name)}
+	return s.written[key] || s.walks.earlier[key]
+}
+
+// allWritten yields the keys that the transaction sees written, each once. A walk shows them as they were.
+func (s *scope) allWritten(yield func(kv.Key) bool) {
+	for key := range s.written {
+		if !yield(key) {
+			return
+		}
+	}
+	for key := range s.walks.earlier {
+		if !s.written[key] && !yield(key) {
+			return
+		}
+	}
+}
 
 // writtenKeys returns the keys that the transaction has written and not deleted, of those that a filter keeps.
 func (s *scope) writtenKeys(db uint8, filter keyFilter) (keys [][]byte) {
-	for key := range s.written {
+	for key := range s.allWritten {
 		if key.DB == db {
 			keys = append(keys, []byte(key.Name))
 		}
@@ -49,7 +71,7 @@ func (s *scope) writtenKeys(db uint8, filter keyFilter) (keys [][]byte) {
 }
 
 func (s *scope) withoutDeleted(db uint8, keys [][]byte) [][]byte {
-	return slices.DeleteFunc(keys, func(key []byte) bool { return s.wrote(db, key) && s.typeOf(db, key) == "none" })
+	return slices.DeleteFunc(keys, func(key []byte) bool { return s.wrote(db, key) && !s.exists(db, key) })
 }
 
 // keyFilter deletes keys from a page.
@@ -125,6 +147,10 @@ func (s *scope) randomKey([][]byte) (p kv.Reply) {
 		return len(keys) == 0
 	}
 	sample, err := s.conn.session.open().SampleKeys(s.ctx, s.walks.within, s.db)
+	if s.tx != nil && len(sample) > 0 { // The commit checks that this one exists, so it needs no hold.
+		key := sample[rand.IntN(len(sample))]
+		sample = slices.DeleteFunc(readable([][]byte{key}), func(key []byte) bool { return !s.exists(s.db, key) })
+	}
 	if err == nil && s.notePage() && pick(sample) && pick(s.writtenKeys(s.db, keepAll)) {
 		err = s.fetchKeys(s.db, "", pick)
 	}
@@ -142,13 +168,30 @@ func (s *scope) dbSize([][]byte) kv.Reply {
 	return kv.IntReply(n)
 }
 
+// countKeys corrects the stored number for the transaction's writes. It walks instead if those may
+// lie outside the shards that it counts.
 func (s *scope) countKeys() (n int64, err error) {
-	switch last := s.walks.lastCount; {
-	case len(s.written) > 0:
+	if s.walks.within != nil && len(s.written)+len(s.walks.earlier) > 0 {
 		err = s.eachKey(s.db, nil, keepAll, func(keys [][]byte) bool { n += int64(len(keys)); return true })
 		return n, err
+	}
+	if n, err = s.countStored(); err != nil {
+		return 0, err
+	}
+	for key := range s.allWritten {
+		if key.DB == s.db && s.tx.Stored(key) {
+			n--
+		}
+	}
+	return n + int64(len(s.writtenKeys(s.db, keepAll))), s.err
+}
+
+func (s *scope) countStored() (n int64, err error) {
+	switch last := s.walks.lastCount; {
 	case last != nil && last.db == s.db:
 		return last.keys, nil
+	case !s.holdKeys(kv.DBSetOf(s.db), ""):
+		return 0, s.err
 	case s.db == 0:
 		n, err = s.conn.config.DBSize(s.ctx, s.walks.within)
 	default:
@@ -187,11 +230,15 @@ func (s *scope) flush(mode [][]byte, all bool) kv.Reply {
 
 // usedDatabases returns the databases that may have keys, as the transaction sees them.
 func (s *scope) usedDatabases() (kv.DBSet, error) {
+	all := kv.FirstDatabases(kv.Databases)
+	if !s.holdKeys(all, "") {
+		return kv.DBSet{}, s.err
+	}
 	dbs, err := s.conn.session.open().Databases(s.ctx)
-	for key := range s.written {
+	for key := range s.allWritten {
 		dbs.Add(key.DB)
 	}
-	return dbs.Without(kv.DBSetOf(kv.FunctionDB)), err
+	return dbs.Intersect(all), err
 }
 
 func (s *scope) flushInTx(all bool) error {

@@ -110,6 +110,9 @@ func (s *scope) scanStep(a scanArgs) (next uint64, keys [][]byte, err error) {
 	if s.tx != nil {
 		options.Search = MaxScanCount
 	}
+	if !s.holdKeys(kv.DBSetOf(s.db), options.Pattern) {
+		return 0, nil, s.err
+	}
 	next, keys, err = s.conn.config.Scan(s.ctx, s.walks.within, a.cursor, options)
 	if next != 0 {
 		s.notePage()

@@ -13,6 +13,8 @@ import (
 	"shardkv/node/router/walkscope"
 )
 
+// In a transaction, a walk first holds the keys that it may find; see "Walks" in internal/txn/DESIGN.md.
+//
 // A walk over a large database takes far longer than a command, and a script may ask for many. So
 // each page counts as progress of its transaction, and repeated walks share one listing.
 
@@ -29,6 +31,7 @@ const (
 // walks is what one attempt knows of its walks. A retry walks anew, to see what it conflicted with.
 type walks struct {
 	within    walkscope.Shards // of the command at hand; see asMaster
+	earlier   map[kv.Key]bool  // see coordinator.Tx.EarlierWrites
 	pages     int
 	took      time.Duration
 	listings  map[uint8]*listing // by database
@@ -59,6 +62,9 @@ func walking(handler func(*scope, [][]byte) kv.Reply) func(*scope, [][]byte) kv.
 		}
 		if limit := walkTimeouts * s.conn.config.ScriptTimeout; s.walks.took > limit {
 			return s.fail(fmt.Errorf("ERR a script or transaction may search the keys for %v, and nothing was written: use SCAN outside it, or raise client.timeout", limit))
+		}
+		if s.tx != nil && s.walks.earlier == nil {
+			s.walks.earlier = s.tx.EarlierWrites()
 		}
 		start := time.Now()
 		p := handler(s, args)
@@ -103,8 +109,20 @@ func (s *scope) notePage() bool {
 // keysUsed is script.Input.KeysUsed.
 func (s *scope) keysUsed() int { return s.tx.KeysUsed() + s.walks.pages }
 
-// fetchKeys is Backend.EachMatch with progress.
+// holdKeys makes a transaction's walks over the keys that match a pattern atomic with its commit.
+// The empty pattern matches all. It says whether the walk may go on.
+func (s *scope) holdKeys(dbs kv.DBSet, pattern string) bool {
+	if s.tx != nil && s.alive() {
+		s.err = s.tx.Hold(dbs, cmp.Or(pattern, "*"))
+	}
+	return s.err == nil
+}
+
+// fetchKeys is Backend.EachMatch with a hold and progress.
 func (s *scope) fetchKeys(db uint8, pattern string, fn func(keys [][]byte) bool) error {
+	if !s.holdKeys(kv.DBSetOf(db), pattern) {
+		return s.err
+	}
 	err := s.conn.session.open().EachMatch(s.ctx, s.walks.within, db, pattern, func(keys [][]byte) bool { return s.notePage() && fn(keys) })
 	return cmp.Or(s.err, err)
 }

@@ -38,6 +38,7 @@ type batch struct {
 	used []kv.Key // by the last attempt that ran a body
 
 	memory        memory    // of the present attempt
+	walkID        lazyID    // likewise
 	largeFailures int       // attempts that made progress in vain
 	failedAt      time.Time // the last of those
 	ahead         deadline.Ahead
@@ -71,7 +72,7 @@ func (c *Coordinator) runShared(jobs []*job) {
 	}
 	b := c.newBatch(jobs...)
 	err := b.attempt(ctx)
-	for contended(err) && ctx.Err() == nil {
+	for contended(err) && ctx.Err() == nil && !slices.ContainsFunc(b.jobs, (*job).needsTurn) {
 		err = b.attempt(ctx)
 	}
 	for _, j := range jobs {
@@ -142,6 +143,9 @@ func (b *batch) attempt(ctx context.Context) error {
 			b.plan.HoldID = id
 		}
 	}
+	b.walkID = lazyID{ctx: ctx, lanes: c.holdLanes}
+	b.plan.IDs = &b.walkID
+	defer b.walkID.release()
 	a := txn.Begin(c.cluster(ctx), c.newOwner(), b.plan, keys)
 	took := b.runBodies(ctx, a)
 	if a.Copies() {
@@ -168,6 +172,7 @@ func (b *batch) attempt(ctx context.Context) error {
 		if j.contended != nil && contended(err) {
 			j.contended(j.keys)
 		}
+		j.metWalk = j.metWalk || a.Walked() && contended(err)
 		b.settle(j, err)
 		b.memory.handOver(j, err == nil)
 	}

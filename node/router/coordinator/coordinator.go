@@ -137,6 +137,7 @@ type job struct {
 	mayRejoin bool           // once after each such wait, so that a job which fails its batches ends up alone
 	ahead     deadline.Ahead // in all its batches
 	slow      bool           // a run of its body took longer than slowBody
+	metWalk   bool           // an attempt of it has walked, and was lost to others
 	state     jobState
 	turn      chan []*job // a batch to run, or nil once another goroutine is done with the job
 }
@@ -232,7 +233,12 @@ func (c *Coordinator) run(j *job) (kv.Reply, error) {
 	if j.state == pending && len(j.keys) == 0 && !j.readOnly {
 		c.findKeys(j)
 	}
-	if j.state == pending && len(j.keys) > 0 {
+	if j.state == pending && len(j.keys) > 0 && !j.needsTurn() {
+		c.queues.run(j, c.runShared)
+	}
+	if j.state != finished && j.needsTurn() {
+		j.state = pending
+		j.keys = append(j.keys, txn.Turn)
 		c.queues.run(j, c.runShared)
 	}
 	if j.state != finished {
@@ -247,6 +253,9 @@ func (c *Coordinator) run(j *job) (kv.Reply, error) {
 	}
 	return j.result.Reply, j.result.Err
 }
+
+// needsTurn says whether a job has yet to join the queue of those that walk, which then share their holds.
+func (j *job) needsTurn() bool { return j.metWalk && !j.slow && !slices.Contains(j.keys, txn.Turn) }
 
 // findKeys makes one attempt of a job without declared keys. If that meets others, the job
 // queues for the keys that it has used.

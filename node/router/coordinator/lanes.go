@@ -77,6 +77,28 @@ func (l *lanes) put(id txn.ID) {
 	delete(l.inUse, id.Lane)
 }
 
+// lazyID is the txn.IDSource of one attempt. Most never ask it.
+type lazyID struct {
+	ctx   context.Context
+	lanes *lanes
+	id    txn.ID
+	taken bool
+}
+
+func (l *lazyID) NewID() (txn.ID, error) {
+	l.id, l.taken = l.lanes.take(l.ctx, 0)
+	if !l.taken {
+		return l.id, errLate
+	}
+	return l.id, nil
+}
+
+func (l *lazyID) release() {
+	if l.taken {
+		l.lanes.put(l.id)
+	}
+}
+
 // receiptLanes hands out the places of receipts. Each shard has its own lanes, so it stores only
 // as many rows as it has had receipts at once. The zero value has none in use.
 type receiptLanes struct {

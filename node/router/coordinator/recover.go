@@ -51,17 +51,15 @@ func (c *Coordinator) recoverOld(records []*txn.Record) {
 	c.orphans.mu.Lock()
 	defer c.orphans.mu.Unlock()
 	seen, stuck := make(map[*txn.Record]*orphan, len(records)), 0
-	counts, grace := map[txn.ID]int{}, map[txn.ID]time.Duration{}
+	counts, grace := map[txn.ID]int{}, map[txn.Owner]time.Duration{} // An attempt's holds must last as long as its parts.
 	for _, rec := range records {
 		counts[rec.ID]++
-		if rec.IsHold() {
-			grace[rec.ID] = holdGrace
-		} else if rec.Part > 0 {
+		if rec.Part > 0 && !rec.IsHold() {
 			bytes := rec.Bytes
 			if len(rec.Ops) == 0 {
 				bytes = emptyPartBytes
 			}
-			grace[rec.ID] += time.Duration(bytes) * time.Second / bytesPerSecond
+			grace[rec.Owner] += time.Duration(bytes) * time.Second / bytesPerSecond
 		}
 	}
 	for i, rec := range records {
@@ -77,7 +75,11 @@ func (c *Coordinator) recoverOld(records []*txn.Record) {
 		if seen[rec] = o; o.err != nil {
 			stuck++
 		}
-		if !o.running && time.Since(o.since) >= min(recoverAfter+grace[rec.ID], recoverAfterMost) {
+		patience := recoverAfter + grace[rec.Owner]
+		if rec.IsHold() {
+			patience += holdGrace
+		}
+		if !o.running && time.Since(o.since) >= min(patience, recoverAfterMost) {
 			o.running = true
 			c.background(func(cluster txn.Cluster) { c.recoverOne(cluster, rec, o) })
 		}

@@ -24,6 +24,12 @@ type Tx interface {
 	Now(kv.Key) int64
 	// Progress gives the transaction more time for work that is no command. Errors as Exec.
 	Progress() error
+	// Hold precedes a walk, and keeps the keys that match its pattern as they are. Errors as Exec.
+	Hold(dbs kv.DBSet, pattern string) error
+	// EarlierWrites returns the keys that were written by the transactions which commit with this one.
+	EarlierWrites() map[kv.Key]bool
+	// Stored says whether a key exists apart from the writes of all those transactions.
+	Stored(kv.Key) bool
 }
 
 // Request is a transaction.

@@ -63,7 +63,7 @@ func (c *cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 	var requests []delivery.Request[txn.Query]
 	var remote []*txn.Answer
 	for i, q := range queries {
-		s, ok := q.Ops[0].Shard(c.Keys()), false
+		s, ok := q.Route(c.Keys()), false
 		if answers[i], ok = c.queryLocally(q, s); !ok {
 			requests = append(requests, delivery.Request[txn.Query]{Body: q, Shard: s, Group: q.Group, Size: q.Size(), Alone: q.Waits(), Once: !q.Retry, Class: admission.Queries})
 			remote = append(remote, &answers[i])

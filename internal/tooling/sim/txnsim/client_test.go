@@ -103,6 +103,7 @@ func (p *process) begin(plan txn.Plan, keys []kv.Key) *txn.Attempt {
 	p.id.Seq++
 	plan.PartWeight = pick(p.w, 0, 0, 300, 3000)
 	plan.Now = func() int64 { return p.w.now }
+	plan.IDs = p
 	if plan.WantsHolds() {
 		plan.HoldID = p.id
 		plan.HoldID.Lane.Num++
@@ -149,6 +150,9 @@ func (p *process) transact(watched *watch) {
 	declares := pick(w, 70, 70, 0)
 	for i := range op.bodies {
 		for range 1 + w.rng.IntN(3) {
+			if w.walks && w.chance(40) {
+				op.bodies[i] = append(op.bodies[i], w.randomWalk(plan.ReadOnly))
+			}
 			cmd := w.randomRead()
 			if !plan.ReadOnly && w.chance(60) {
 				cmd = w.randomWrite()
@@ -158,6 +162,12 @@ func (p *process) transact(watched *watch) {
 			}
 		}
 	}
+	p.runBodies(op, plan, declared)
+}
+
+// runBodies makes one attempt of an operation.
+func (p *process) runBodies(op *operation, plan txn.Plan, declared []kv.Key) {
+	w, watched := p.w, op.watch
 	w.invoke(op)
 	defer delete(w.oracle.open, op)
 	a := p.begin(plan, declared)
@@ -171,9 +181,10 @@ func (p *process) transact(watched *watch) {
 			if plan.Loads > 0 && len(declared)%2 == 1 {
 				tx.Expect(likelyKeys())
 			}
+			written := map[kv.Key]bool{}
 			for _, cmd := range body {
 				var reply kv.Reply
-				reply, err = tx.Exec(cmd)
+				reply, err = p.exec(tx, cmd, written)
 				op.replies = reply.Append(op.replies)
 			}
 			return kv.Reply{}, err

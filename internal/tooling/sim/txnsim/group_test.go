@@ -128,6 +128,9 @@ func (g *group) pull(task migrate.Task) {
 		w.reached["record moved"] += len(g.leader.Publish().Transactions().OfShard(task.Shard))
 		for _, rec := range g.leader.Publish().Transactions().OfShard(task.Shard) {
 			w.reached["part moved"] += min(rec.Part, 1)
+			if rec.Link == txn.PatternHold {
+				w.reached["pattern moved"]++
+			}
 		}
 		w.changed()
 	}

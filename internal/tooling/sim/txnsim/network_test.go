@@ -38,7 +38,7 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 			p.idle()
 		}
 		q := txn.ReadQuery(wire.NewReader(queries[i].Append(nil)))
-		g := w.route(q.Ops[0].Shard(shard.Map{Shards: shards}))
+		g := w.route(q.Route(shard.Map{Shards: shards}))
 		if gid := queries[i].Group; gid != 0 {
 			g = w.groups[gid-1]
 		}
@@ -47,6 +47,7 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 			continue
 		}
 		p.awaitLocks(g, &q)
+		p.awaitPatterns(g, &q)
 		r := g.leader
 		if !q.Linearizable && w.chance(w.faults) {
 			r = g.follower
@@ -171,6 +172,7 @@ func (g *group) execute(b machine.Batch) machine.BatchReply {
 	reply := g.commit(machine.EncodeBatches(0, entry)).Replies[len(entry)-1]
 	g.w.noteThrottled(b, reply)
 	g.noteParts(b, reply)
+	g.noteWalks(b, reply)
 	g.checkReservedIDs()
 	g.w.executed(b, reply)
 	return reply

@@ -55,6 +55,10 @@ func (o *oracle) run(op *operation, skip bool, now int64) (replies []byte, write
 	}
 	scratch := kv.NewOverlay(o.keys)
 	for _, cmd := range slices.Concat(bodies...) {
+		if isWalk(cmd) {
+			replies = o.walk(scratch, cmd).Append(replies)
+			continue
+		}
 		reply, writes := kv.Exec(scratch, cmd, now)
 		scratch.Apply(writes)
 		replies = reply.Append(replies)

@@ -178,12 +178,13 @@ func (p *process) runOnce(plan txn.Plan, keys []kv.Key, body []kv.Command, pause
 	w.oracle.byID[p.id] = op
 	start := w.now
 	a.Run(nil, func(tx *txn.Tx) (_ kv.Reply, err error) {
+		written := map[kv.Key]bool{}
 		for i := 0; i < len(body) && a.Err() == nil; i++ {
 			for range pauses {
 				p.pause()
 			}
 			var reply kv.Reply
-			reply, err = tx.Exec(body[i])
+			reply, err = p.exec(tx, body[i], written)
 			op.replies = reply.Append(op.replies)
 		}
 		return kv.Reply{}, err

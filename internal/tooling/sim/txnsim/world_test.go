@@ -60,6 +60,7 @@ type world struct {
 	faults   int      // percent of messages
 	crowded  bool     // see crowd
 	flushes  bool     // see TestFlushes
+	walks    bool     // see TestWalks
 	lossy    bool     // groups lose data, so the oracle does not apply
 	timed    bool     // see newTimedWorld
 	now      int64    // the nodes' clock, ms

@@ -1,0 +1,68 @@
+package machine
+
+import (
+	"slices"
+
+	"shardkv/internal/shard"
+	"shardkv/internal/txn"
+	"shardkv/internal/version"
+)
+
+// InTheWay returns a record for which the hold that a txn.AwaitPatterns announces must wait, or nil.
+func (v *View) InTheWay(q *txn.Query) *txn.Record {
+	return v.txns.InTheWay(q.Ops, q.Owner, func(s shard.ID) bool { return v.Accepts(s) == OK })
+}
+
+// answerPatterns answers a txn.AwaitPatterns with the clocks, unless the hold would be refused.
+func (v *View) answerPatterns(q *txn.Query, clocks txn.Answer) txn.Answer {
+	code := v.Accepts(q.Shard)
+	if code == OK && v.version < version.CheckedWalks {
+		code = Unsupported
+	}
+	if code != OK {
+		return txn.Answer{Code: uint8(code), Shard: q.Shard, Ask: v.Ask(q.Shard)}
+	}
+	if holder := v.InTheWay(q); holder != nil {
+		return v.refuse(q, holder, clocks.Now)
+	}
+	return clocks
+}
+
+func (m *Machine) serves(s shard.ID) bool {
+	return int(s) < len(m.state.Shards) && m.state.Shards[s].Status.Serves()
+}
+
+func (m *Machine) validatePatterns(hold *txn.Step) txn.Verdict {
+	if m.txns.InTheWay(hold.Ops, hold.Owner, m.serves) != nil {
+		return txn.Busy
+	}
+	return txn.OK
+}
+
+// holdByShard stores a wide hold once for each of its shards.
+func (m *Machine) holdByShard(tx Tx, hold txn.Record) {
+	shards := hold.Covered
+	hold.Covered = nil
+	for _, s := range shards {
+		hold.Shard = s
+		m.putRecord(tx, &hold)
+	}
+}
+
+func (m *Machine) hasWideHold(id txn.ID) bool {
+	return slices.ContainsFunc(m.txns.Wide(), func(rec *txn.Record) bool { return rec.ID == id && rec.IsHold() })
+}
+
+// releasePatterns executes the Rollback of a wide hold. It ends all holds with that ID in the served
+// shards, since their attempt can no longer commit. After Conflict, the sender asks each shard.
+func (m *Machine) releasePatterns(tx Tx, rollback *txn.Step) txn.Verdict {
+	for _, rec := range m.txns.All() {
+		if rec.ID == rollback.ID && m.serves(rec.Shard) {
+			m.deleteRecord(tx, rec)
+		}
+	}
+	if slices.ContainsFunc(rollback.Covered, func(s shard.ID) bool { return !m.serves(s) }) {
+		return txn.Conflict
+	}
+	return txn.OK
+}
