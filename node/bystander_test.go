@@ -17,6 +17,8 @@ var waysOfAccess = []struct{ name, operation string }{
 	{"spanning with a common home", "MULTI; LPUSH ~a@1 x; SET ~b@x x; EXEC"},
 	{"spanning with a common participant", "MULTI; SET ~a@1 x; LPUSH ~b@x x; EXEC"},
 	{"spanning pipeline", "MSET ~a@1 x ~b@x x; MSET ~c@1 x ~d@x x"},
+	{"ordered pipeline", "SET ~a@1 x; SET ~b@x x; SET ~c@1 x; SET ~d@x x; SET ~e@1 x; SET ~f@x x"},
+	{"ordered reads", "GET ~a@1; GET ~b@x; GET ~c@1"},
 	{"watch", "WATCH ~a@x\nMULTI; SET ~a@x x; INCR ~b@1; EXEC"},
 	{"transaction", "SET ~a@1 x\nCOPY ~a@1 ~b@x REPLACE"},
 	{"forwarded script", "EVAL $set 1 ~a@x x"},

@@ -74,6 +74,7 @@ func TestOnceInEveryWay(t *testing.T) {
 			{"stream", "XADD n@1 1 f v; XADD n@1 2 f v; XGROUP CREATE n@1 g 0", "& XAUTOCLAIM n@1 g c 0 0 JUSTID", "[0-0 [] []]", "XLEN n@1", "2"},
 			{"EXEC in a group", "PING", "MULTI; GET o@1; INCR o@1; INCR p@1; & EXEC", "OK;QUEUED;QUEUED;QUEUED;[<nil> 1 1]", "GET o@1", "1"},
 			{"EXEC over groups", "PING", "MULTI; & INCR q@1; INCR q@2; EXEC", "OK;QUEUED;QUEUED;[1 1]", "GET q@2", "1"},
+			{"a prefix on MULTI", "PING", "& MULTI; INCR multi@1; INCR multi@2; EXEC", "OK;QUEUED;QUEUED;[1 1]", "GET multi@2", "1"},
 			{"EXEC with other commands", "PING", "MULTI; SELECT 1; INCR r@1; ECHO e; & EXEC; GET r@1", "OK;QUEUED;QUEUED;QUEUED;[OK 1 e];1", "GET r@1", "-redis:"},
 			{"script", "PING", "& EVAL " + incr + " 1 s@2", "1", "GET s@2", "1"},
 			{"script over groups", "PING", "& " + incrBoth + " t@1 t@2", "[1 1]", "GET t@2", "1"},

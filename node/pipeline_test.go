@@ -163,13 +163,17 @@ func TestPipelineBesideAGroupThatIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		both := fmt.Sprint(incrBoth, " ", a, " ", b)
-		got := pipeline(t, hasty, 1, strings.Join([]string{both, "GET " + down, both, "HSET " + down + " f v", "INCR " + free, "LPUSH queue job", both}, ";"))
-		for i := range got {
-			got[i] = strings.Replace(got[i], "CLUSTERDOWN", "TRYAGAIN", 1) // either, by how soon the node learns of the loss
+		for i, want := range []string{
+			"[1 1];-TRYAGAIN;[2 2];-TRYAGAIN;-TRYAGAIN;-TRYAGAIN;-TRYAGAIN",
+			"[3 3];-TRYAGAIN;[4 4];-TRYAGAIN;1;-TRYAGAIN;-TRYAGAIN", // in shard order
+		} {
+			hasty.redis.SetShardOrder(i == 1)
+			got := pipeline(t, hasty, 1, strings.Join([]string{both, "GET " + down, both, "HSET " + down + " f v", "INCR " + free, "LPUSH queue job", both}, ";"))
+			// Either error is right, by how soon the node learns of the loss.
+			if got := strings.ReplaceAll(strings.Join(got, ";"), "CLUSTERDOWN", "TRYAGAIN"); got != want {
+				t.Errorf("%s, want %s", got, want)
+			}
 		}
-		if want := "[1 1];-TRYAGAIN;[2 2];-TRYAGAIN;1;-TRYAGAIN;-TRYAGAIN"; strings.Join(got, ";") != want {
-			t.Errorf("%s, want %s", got, want)
-		}
-		wantPipeline(t, hasty, 1, fmt.Sprint("INCR ", a, ";INCR ", b, ";GET ", free), "3;3;1")
+		wantPipeline(t, hasty, 1, fmt.Sprint("INCR ", a, ";INCR ", b, ";GET ", free), "5;5;1")
 	})
 }

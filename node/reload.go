@@ -142,6 +142,7 @@ func (n *Node) apply(next config.Config) error {
 	_ = n.storedUsers.Refresh(n.ctx) // It records the file's users in the ctrler, and otherwise tries again by itself.
 	n.redis.SetIdleTimeout(next.Client.IdleTimeout)
 	n.redis.SetStandalone(next.Client.Standalone)
+	n.redis.SetShardOrder(next.Client.PipelineOrder == config.OrderShard)
 	if !n.cfg.Client.Redirect { // With redirects it decides which keys a walk covers, so it waits for a restart.
 		n.redis.SetStrictCluster(next.StrictCluster(false))
 	}

@@ -11,7 +11,7 @@ func TestWritesAreCountedByWay(t *testing.T) {
 			operation string
 			want      map[string]float64
 		}{
-			{"SET a 1; GET a; SET b 2", map[string]float64{"writes_total": 2, "writes_total/batch": 2}},
+			{"SET a 1; GET a; SET a 2", map[string]float64{"writes_total": 2, "writes_total/batch": 2}},
 			{"MGET a@1 b@2", map[string]float64{"writes_total": 0}},
 			{"MULTI; INCR a@1; INCR b@1; EXEC", map[string]float64{"writes_total": 1, "writes_total/wide": 1}},
 			{"MSET a@1 1 b@2 2", map[string]float64{"writes_total": 1, "writes_total/spanning": 1}},

@@ -27,6 +27,7 @@ func TestWays(t *testing.T) {
 			withWaiters(c)
 			c.Backend = backend
 			c.Redirect = d.HasArg("redirect")
+			c.ShardOrder = !d.HasArg("ordered")
 			c.Network = peercall.WithLoopback("leader", new(calltest.Network).Port("leader"))
 			c.Peers = func() []string { return nil }
 			c.ScriptTimeout = time.Hour // so that time cuts no chain short

@@ -16,10 +16,11 @@ import (
 type Options struct {
 	Redirect bool // answer -MOVED for keys led elsewhere
 	ReadOnly bool // READONLY was sent: where this node has a replica, it answers reads; see Config.MaxStaleness
+	Ordered  bool // the commands take effect in their order, and not only those of one shard; not with Redirect
 }
 
 func (o Options) forLanes() lanes.Options {
-	return lanes.Options{Redirect: o.Redirect, ReadOnly: o.ReadOnly}
+	return lanes.Options{Redirect: o.Redirect, ReadOnly: o.ReadOnly, Ordered: o.Ordered}
 }
 
 // Conn executes the commands of one client connection, in the order that
@@ -31,12 +32,13 @@ type Conn struct {
 	deadline *deadline.Deadline // of the present request
 	replies  []kv.Reply
 	shards   []shard.ID
-	failed   bool             // a write of the present pipeline has failed
+	failure  error            // of a write of the present pipeline; see failure.go
 	ticket   admission.Ticket // see admission.go
 
 	abandonedUpTo uint64 // the number of the last abandoned write that the present request waits for
 
 	spanningReads wave.Backoff // A client whose keys are always busy or large goes straight to transactions.
+	orderedReads  wave.Backoff // Its ordered reads go group by group.
 }
 
 // Conn returns the place for a new connection.
@@ -60,7 +62,8 @@ func (c *Conn) Close() {
 // next Do. It returns within the timeout, and gives nothing up before seven
 // eighths of it. If ctx ends before, what has no outcome by then is answered as if
 // its time were up. The time starts anew at each command that
-// waits for earlier ones. A wait for a turn in a busy group does not count.
+// waits for earlier ones, and in an ordered pipeline it does so once even if it was up.
+// A wait for a turn in a busy group does not count.
 func (c *Conn) Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply {
 	defer c.r.observe(len(cmds), time.Now())
 	return c.do(ctx, cmds, opt.forLanes())

@@ -6,6 +6,7 @@
 //   - A write is executed once at most. Only -TIMEOUT leaves open whether it was. Its connection
 //     then sends the shard nothing more before the write is fenced (fence.go).
 //   - Commands of one connection on one shard run in their order, whichever way each takes.
+//     With Options.Ordered all do, and no write follows one that has failed (failure.go).
 //   - A command over several shards waits for all earlier ones, and all later ones wait for it.
 //     One that may wake a blocked client waits for the earlier writes (pipeline.go).
 //   - Reads are linearizable, unless the connection sent READONLY and MaxStaleness is set.

@@ -43,27 +43,17 @@ type fallback struct {
 // fallBack gives each command of a round its final reply, in order.
 func (c *Conn) fallBack(from int, cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
 	f := fallback{c: c, opt: opt, from: from, cmds: cmds, shards: shards, replies: replies, perTransaction: segment.MaxBatchCommands}
-	failed := false
 	for i := range cmds {
 		if replies[i].Kind != kv.Error {
 			continue
 		}
-		f.settle(i)
-		if !failed && failsPipeline(replies[i].Code()) && cmds[i].IsWrite() {
-			failed = true
-			refuseWaking(cmds[i+1:], replies[i+1:])
-			if from != ofPieces {
-				c.FailPipeline() // A later command may write this reply before the round ends.
-			}
+		if err := c.refusal(cmds[i], opt.Ordered); err != nil && lanes.HandedBack(replies[i]) {
+			replies[i] = kv.ErrorOf(err).Reply()
+			continue
 		}
-	}
-}
-
-// refuseWaking answers the commands that were handed back and must not follow a failed write.
-func refuseWaking(cmds []kv.Command, replies []kv.Reply) {
-	for i := range cmds {
-		if lanes.HandedBack(replies[i]) && cmds[i].Wakes() {
-			replies[i] = kv.ErrorOf(errPipeline).Reply()
+		f.settle(i)
+		if from != ofPieces {
+			c.noteReply(cmds[i], replies[i]) // A later command may write this reply before the round ends.
 		}
 	}
 }
@@ -143,10 +133,11 @@ func (f *fallback) noteFailure(i int, out outcome, next try) {
 	}
 }
 
-// unanswered returns a command and the later ones of its shard that were handed back, with their indexes.
+// unanswered returns a command and the later ones that were handed back and must follow it, with their indexes.
 func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
 	for j := i; j < len(f.cmds) && len(at) < segment.MaxBatchCommands; j++ {
-		if f.shards[j] == f.shards[i] && lanes.HandedBack(f.replies[j]) {
+		follows := f.opt.Ordered || f.shards[j] == f.shards[i]
+		if follows && lanes.HandedBack(f.replies[j]) && (j == i || f.c.refusal(f.cmds[j], f.opt.Ordered) == nil) {
 			at = append(at, j)
 			cmds = append(cmds, f.cmds[j])
 		}
@@ -178,7 +169,7 @@ func (f *fallback) run(i int, s subject, a try) outcome {
 	case alone:
 		return outcome{reply: f.sendAlone(i, s)}
 	case inBatch:
-		replies = f.send(cmds, f.shards[i])
+		replies = f.send(cmds, at)
 	case inTransaction:
 		replies, out.commands, out.err = f.transact(cmds, a.why)
 	}
@@ -201,9 +192,14 @@ func (f *fallback) readAgain(i int, w way) kv.Reply {
 	return c.atomically(cmd)
 }
 
-func (f *fallback) send(cmds []kv.Command, id shard.ID) []kv.Reply {
+// send repeats the commands that have the given indexes in the round.
+func (f *fallback) send(cmds []kv.Command, at []int) []kv.Reply {
+	shards := make([]shard.ID, len(cmds))
+	for n, i := range at {
+		shards[n] = f.shards[i]
+	}
 	replies := make([]kv.Reply, len(cmds))
-	f.c.send(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), replies, lanes.Options{Admitted: true})
+	f.c.send(cmds, shards, replies, lanes.Options{Ordered: f.opt.Ordered, Admitted: true})
 	return replies
 }
 
@@ -213,7 +209,7 @@ func (f *fallback) sendAlone(i int, s subject) kv.Reply {
 	f.pause = min(2*f.pause, longestRetryPause)
 	cmd := s.cmd
 	cmd.Large = s.large()
-	reply := f.send([]kv.Command{cmd}, f.shards[i])[0]
+	reply := f.send([]kv.Command{cmd}, []int{i})[0]
 	if !lanes.HandedBack(reply) && !(cmd.Large && kv.NeedsTransaction(reply)) {
 		f.replies[i] = reply
 	}

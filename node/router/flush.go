@@ -41,7 +41,9 @@ func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
 		cause := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "TIMEOUT "), "TRYAGAIN ")
 		err = kv.NewError(kv.InDoubt, "TIMEOUT some keys may remain; send the command again (for one shard: "+cause+")")
 	}
-	c.failed = c.failed || err != nil
+	if err != nil {
+		c.FailPipeline()
+	}
 	return err
 }
 

@@ -28,7 +28,7 @@ const (
 // Forwards implements coordinator.Forwarder.
 func (c *Conn) Forwards(keys []kv.Key) bool {
 	r := c.r
-	if len(keys) == 0 || c.failed || len(c.doubts) > 0 || !r.dispatcher.KnowsKeys() {
+	if len(keys) == 0 || c.failure != nil || len(c.doubts) > 0 || !r.dispatcher.KnowsKeys() {
 		return false
 	}
 	gid := r.groupOf(keys[0])

@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/router/coordinator"
+	"shardkv/node/router/delivery"
 	"shardkv/node/router/lanes"
 )
 
@@ -16,11 +17,12 @@ type pipeline struct {
 	c    *Conn
 	cmds []kv.Command
 	opt  lanes.Options
+	late bool // its time was up once, and has begun anew
 
 	// Of the round that is being gathered.
-	from   int
-	large  bool // an MGET may be read again afterwards, and would show later writes
-	writes kv.PendingWrites[shard.ID]
+	from  int
+	large bool // an MGET may be read again afterwards, and would show later writes
+	round kv.Round[shard.ID]
 }
 
 // begin starts the time of a request, and makes room for its replies.
@@ -34,7 +36,9 @@ func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []k
 	c.arrive()
 	if !c.r.dispatcher.KnowsKeys() && len(cmds) > 0 {
 		if err := c.r.awaitConfig(ctx, firstKey(cmds[0])); err != nil {
-			c.failed = c.failed || slices.ContainsFunc(cmds, kv.Command.IsWrite)
+			if slices.ContainsFunc(cmds, kv.Command.IsWrite) {
+				c.FailPipeline()
+			}
 			return slices.Repeat([]kv.Reply{kv.ErrorOf(err).Reply()}, len(cmds))
 		}
 	}
@@ -61,13 +65,13 @@ func (p *pipeline) add(i int) {
 	c.shards = append(c.shards, id)
 	one = one && cmd.Oversized() == "" && !cmd.ManyRows()
 	write := cmd.IsWrite()
-	if !one || write && p.large || p.writes.Delay(cmd, id) {
+	if !one || write && p.large || p.round.Delays(cmd, id, p.opt.Ordered) {
 		p.flush(i)
-		c.deadline.Progress()
+		p.progress()
 	}
-	switch {
-	case c.failed && cmd.Wakes():
-		p.answer(i, kv.ErrorOf(errPipeline).Reply())
+	switch refusal := c.refusal(cmd, p.opt.Ordered); {
+	case refusal != nil:
+		p.answer(i, kv.ErrorOf(refusal).Reply())
 	case p.opt.Redirect && crossesSlots(cmd):
 		p.answer(i, kv.ErrorReply(textCrossSlot))
 	case !one && p.readsOneGroup(cmd): // in a round of its own, which orders commands only within a shard
@@ -79,11 +83,20 @@ func (p *pipeline) add(i int) {
 	case !one:
 		c.writeEarlier(i)
 		p.answer(i, p.runUnbatched(i))
-	case write:
-		p.writes.Add(id)
 	default:
+		p.round.Add(id, write)
 		p.large = p.large || cmd.ValuePerKey() && len(cmd.Args)*kv.MaxValue > kv.MaxReply
 	}
+}
+
+// progress gives the next round a new timeout. In an ordered pipeline, a group that is down uses up
+// the time of all later commands. So they get new time once, and then wait for no group without a leader.
+func (p *pipeline) progress() {
+	if p.opt.Ordered && !p.late && p.c.deadline.Expired() {
+		p.late = true
+		p.c.deadline.Restart()
+	}
+	p.c.deadline.Progress()
 }
 
 // readsOneGroup says whether a replica can answer a command on several shards as one read.
@@ -99,14 +112,31 @@ func (p *pipeline) readsOneGroup(cmd kv.Command) bool {
 
 // flush executes the gathered commands before end.
 func (p *pipeline) flush(end int) {
+	switch {
+	case p.from == end:
+	case p.opt.Ordered && p.round.Scattered():
+		p.readInOrder(end)
+	default:
+		p.send(end, p.opt)
+	}
+}
+
+// send executes the commands before end as one round.
+func (p *pipeline) send(end int, opt lanes.Options) {
 	c := p.c
-	if cmds := p.cmds[p.from:end]; len(cmds) > 0 {
-		c.weighRound(cmds, c.shards[p.from:end], p.opt.ReadOnly)
-		c.round(p.from, cmds, c.shards[p.from:end], c.replies[p.from:end], p.opt)
+	cmds, shards, replies := p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end]
+	if gid := p.groupOf(p.from); p.late && c.r.dispatcher.Leaderless(gid) {
+		refusal := delivery.Reason{Cause: delivery.NoLeader, Group: gid}.Reply()
+		copy(replies, slices.Repeat([]kv.Reply{refusal}, len(replies)))
+	} else {
+		c.weighRound(cmds, shards, opt.ReadOnly)
+		c.round(p.from, cmds, shards, replies, opt)
 		c.leave(c.deadline.Caller())
 	}
 	p.passTo(end)
 }
+
+func (p *pipeline) groupOf(i int) shard.GID { return p.c.r.dispatcher.Serving(p.c.shards[i]) }
 
 // runUnbatched executes a command that fits no round. A large one takes turns with its like instead.
 func (p *pipeline) runUnbatched(i int) kv.Reply {
@@ -133,7 +163,7 @@ func (p *pipeline) answer(i int, reply kv.Reply) {
 // passTo notes failed writes before end, and begins a new round there.
 func (p *pipeline) passTo(end int) {
 	for i := p.from; i < end; i++ {
-		p.c.failed = p.c.failed || failsPipeline(p.c.replies[i].Code()) && p.cmds[i].IsWrite()
+		p.c.noteReply(p.cmds[i], p.c.replies[i])
 	}
-	*p = pipeline{c: p.c, cmds: p.cmds, opt: p.opt, from: end}
+	*p = pipeline{c: p.c, cmds: p.cmds, opt: p.opt, late: p.late, from: end}
 }

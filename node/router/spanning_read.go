@@ -77,7 +77,7 @@ func (c *Conn) readSpanning(cmds []kv.Command, replies []kv.Reply) error {
 		changed, err := spanningOutcome(ofParts)
 		if !changed && err == nil {
 			read.Merge(replies, ofParts)
-			c.r.cfg.LookedUp(lookups)
+			c.r.countLookups(lookups)
 			c.spanningReads.Succeeded()
 			return nil
 		}
@@ -93,6 +93,14 @@ func (c *Conn) readSpanning(cmds []kv.Command, replies []kv.Reply) error {
 	c.spanningReads.Failed()
 	c.deadline.Progress()
 	return coordinator.ErrNotWide
+}
+
+func (r *Router) countLookups(ofParts []kv.Lookups) {
+	var total kv.Lookups
+	for _, lookups := range ofParts {
+		total.Add(lookups)
+	}
+	r.cfg.LookedUp(total)
 }
 
 // spanningOutcome interprets the replies to the parts of one round.

@@ -16,8 +16,6 @@ import (
 
 var _ coordinator.Session = (*Conn)(nil)
 
-var errPipeline = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an earlier write of the pipeline failed")
-
 // Coordinator returns what runs the transactions of this router's connections.
 func (r *Router) Coordinator() *coordinator.Coordinator { return r.txns }
 
@@ -82,36 +80,6 @@ func (c *Conn) Watch(ctx context.Context, keys []kv.Key, redirect bool) ([]txn.W
 	watches, err := c.r.txns.Watch(timed, keys)
 	c.noteWrite(err) // the EXEC that follows is refused
 	return watches, err
-}
-
-// noteWrite records the outcome of a write for PipelineErr.
-func (c *Conn) noteWrite(err error) {
-	c.failed = c.failed || err != nil && failsPipeline(kv.ErrorOf(err).Code)
-}
-
-// PipelineErr implements coordinator.Session.
-func (c *Conn) PipelineErr() error {
-	if c.failed {
-		return errPipeline
-	}
-	return nil
-}
-
-// FailPipeline implements coordinator.Session.
-func (c *Conn) FailPipeline() { c.failed = true }
-
-// EndPipeline implements coordinator.Session.
-func (c *Conn) EndPipeline() {
-	c.failed = false
-	c.ticket.Leave() // if no other way has followed a refused one
-	// No pool counts what an idle connection holds. The replies are not cleared, since the
-	// caller of Do may still read them.
-	c.replies = nil
-}
-
-// failsPipeline says whether a write's reply stops the commands that wait for it.
-func failsPipeline(code kv.ErrorCode) bool {
-	return code.Retryable() || code == kv.InDoubt || code == kv.NoSpace
 }
 
 // admit refuses a transaction that is not even tried.

@@ -25,7 +25,7 @@ const (
 // RunWide implements coordinator.WideSession.
 func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bool) ([]kv.Reply, error) {
 	// The other ways deal with redirects, and with writes that have failed or are not fenced, command by command.
-	hindered := c.failed || len(c.doubts) > 0 || redirect && c.r.redirects(b.Commands)
+	hindered := c.failure != nil || len(c.doubts) > 0 || redirect && c.r.redirects(b.Commands)
 	if hindered || !c.r.dispatcher.KnowsKeys() {
 		return nil, coordinator.ErrNotWide
 	}

@@ -2,6 +2,14 @@ package sim
 
 import "testing"
 
+func TestPatchPipelineOrder(t *testing.T) {
+	const disorder = "in strict order"
+	killPatchesIn(t, "shardkv/node", "TestPipelinesKeepTheirOrder", []patch{
+		{"writes of several shards share a round", "internal/kv/round.go", "	if ordered {", "	if false {", disorder},
+		{"reads of several groups are not checked", "node/router/ordered_reads.go", "if p.opt.ReadOnly && p.c.r.cfg.MaxStaleness > 0 {", "if true {", disorder},
+	})
+}
+
 // Each rule of contention is switched off. One that no scenario misses should be deleted.
 func TestPatchContention(t *testing.T) {
 	const rules, spanning = "node/router/contention/", "node/router/spanning/"
@@ -23,6 +31,10 @@ func TestPatchContention(t *testing.T) {
 		"undeclared_keys": {
 			{"no key is predicted", rules + "predictor.go", "; known.confirmed {", "; false {", over},
 			{"pops do not queue", rules + "predictor.go", "now < recent.until", "false", over},
+		},
+		"ordered_pipelines": {
+			{"pipelines never queue from the start", rules + "collisions.go", "collidingFor = 5000", "collidingFor = 0", over},
+			{"nobody takes the token", spanning + "runner.go", "defer r.takeToken(via.caches)()", "", over},
 		},
 		"convoy": {
 			{"a convoy is not drained", "internal/txn/convoy.go", "t.convoy.drainLeft > 0", "false", over},

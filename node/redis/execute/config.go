@@ -37,6 +37,7 @@ type Config struct {
 	Closing *atomic.Bool // no further batch is read
 
 	Redirect       bool
+	ShardOrder     atomic.Bool // a pipeline keeps its order only within a shard
 	ClusterVersion func() version.Cluster
 	Joined         func() bool            // optional
 	Families       func() *shard.Families // optional
@@ -62,8 +63,8 @@ type Config struct {
 // Backend executes the commands on data of one connection, for one goroutine at a time; see router.Conn.
 type Backend interface {
 	// Do executes a pipeline and returns one reply per command, in order.
-	// Commands on one shard take effect in their order; one over several shards
-	// waits for all earlier ones, and all later ones wait for it. cmds itself is
+	// Commands on one shard take effect in their order, and with Options.Ordered all do. One over
+	// several shards waits for all earlier ones, and all later ones wait for it. cmds itself is
 	// valid until Do returns; the bytes of its arguments are never written again
 	// and may be kept. The replies are valid until the next Do. Do returns by
 	// itself once it has made no progress for the client timeout; ctx ends when the
@@ -92,6 +93,7 @@ type Backend interface {
 type Options struct {
 	Redirect bool // answer "MOVED <slot> <host:port>" for keys led elsewhere instead of forwarding
 	ReadOnly bool // READONLY was sent: a replica on this node answers reads within its bound, also where Redirect would send them on
+	Ordered  bool // all commands take effect in their order, and not only those of one shard
 }
 
 // ScanOptions says what one step of SCAN should return.

@@ -41,7 +41,7 @@ type multi struct {
 	open    bool
 	abort   error // the reply to EXEC, once a command was refused
 	queue   []call
-	prefix  command.Prefix // the last since MULTI
+	prefix  command.Prefix // the last from MULTI on
 	bytes   int64
 	watches watches
 }
@@ -212,5 +212,12 @@ func (s *scope) runQueue(queue []call) {
 		case scopedHandlers[queued.cmd.FullName] != nil:
 			queued.outcome = s.finish(scopedHandlers[queued.cmd.FullName](s, queued.args))
 		}
+	}
+}
+
+// notePrefix lets the prefix of any command from MULTI to EXEC cover the transaction.
+func (m *multi) notePrefix(prefix command.Prefix) {
+	if m.open && prefix.ID != nil {
+		m.prefix = prefix
 	}
 }

@@ -92,9 +92,7 @@ func (p *pipeline) admit(q *resp.Request) {
 	}
 	prefix, args, malformed := command.CutPrefix(q.Args)
 	q.Args = args
-	if c.multi.open && prefix.ID != nil {
-		c.multi.prefix = prefix
-	}
+	c.multi.notePrefix(prefix)
 	cmd, err := c.gate.find(q.Args, c.multi.open)
 	err = cmp.Or(err, malformed)
 	if err == nil && c.redirected {
@@ -211,6 +209,7 @@ func (p *pipeline) addCall(cmd *command.Command, args [][]byte, prefix command.P
 		if cmd.FullName == "multi" || isCaching(cmd) || p.flush() {
 			p.reply(c.runRecorded(cmd, args))
 		}
+		c.multi.notePrefix(prefix) // that of a MULTI
 		return
 	}
 	if err == nil && k.tx != nil && prefix.ID != nil {

@@ -25,6 +25,7 @@ type session struct {
 	hangUpWatch
 
 	newError   bool // the batch got an error other than that of pipelineErr
+	noSpace    bool // the pipeline got -OOM, which the writes behind it repeat
 	missedNode bool // a PUBSUB of the batch has waited for a node in vain
 }
 
@@ -78,8 +79,11 @@ func (s *session) pipelineErr() error {
 }
 
 func (s *session) noteError(p kv.Reply) {
-	if err := s.pipelineErr(); err != nil && err.Error() != string(p.Data) {
+	err := s.pipelineErr()
+	noSpace := p.Code() == kv.NoSpace
+	if err != nil && err.Error() != string(p.Data) && !(noSpace && s.noSpace) {
 		s.newError = true
+		s.noSpace = noSpace
 	}
 }
 
@@ -98,5 +102,6 @@ func (s *session) endBatch() {
 	}
 	if s.backend != nil && s.io.Drained() {
 		s.backend.EndPipeline()
+		s.noSpace = false
 	}
 }

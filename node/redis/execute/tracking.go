@@ -191,8 +191,9 @@ func (c *conn) invalidateWritten(keys map[kv.Key]bool) {
 // options returns how the connection's commands on data are executed. What may be cached
 // is never read stale, since its invalidation may have passed.
 func (c *conn) options() Options {
+	ordered := !c.config.Redirect && !c.config.ShardOrder.Load()
 	if c.readOnly && c.tracker.Options() != nil {
-		return Options{}
+		return Options{Ordered: ordered}
 	}
-	return Options{Redirect: c.config.Redirect, ReadOnly: c.readOnly}
+	return Options{Redirect: c.config.Redirect, ReadOnly: c.readOnly, Ordered: ordered}
 }

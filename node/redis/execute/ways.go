@@ -14,13 +14,14 @@ import (
 // choose gathers the facts for package plan. blocked says that the only item is a blocking pop.
 func (c *conn) choose(items []item, history plan.History, blocked bool) plan.Choice {
 	c.findAnchor(items)
+	options := c.options()
 	return plan.Next(&plan.Facts{
 		Waiting: len(items),
 		Item:    func(i int) plan.Item { return c.describe(&items[i]) },
 		LedElsewhere: func(n int) bool {
 			return c.config.outbox != nil && !c.client.NoTouch.Load() && c.session.open().Forwards(c.routingKeys(items[:n]))
 		},
-		Families: c.config.families(), Redirect: c.options().Redirect,
+		Families: c.config.families(), Redirect: options.Redirect, Ordered: options.Ordered,
 		Tracking: c.tracker.Options() != nil, Failed: c.session.pipelineErr() != nil, Idle: c.poller.Idle(),
 		Blocking: blocked, AmongScripts: blocked && c.config.advisor.UsesAny(items[0].data.AllKeys()),
 		Anchored: items[0].anchor != nil,
@@ -178,7 +179,9 @@ func (ch *chain) distribute(replies []kv.Reply) {
 func (ch *chain) probe() error {
 	c := ch.conn
 	ch.replies, _ = blocking.Probe(commandsOf(ch.items, nil), func(probes ...kv.Command) []kv.Reply {
-		return c.session.do(c.session.ctx, probes, Options{Redirect: c.options().Redirect})
+		options := c.options()
+		options.ReadOnly = false // A probe stands for a write, which is never stale.
+		return c.session.do(c.session.ctx, probes, options)
 	})
 	if ch.replies == nil {
 		return errUnchain

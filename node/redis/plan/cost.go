@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"shardkv/internal/kv"
-	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 )
 
@@ -19,6 +18,9 @@ const (
 	maxChainGap   = 32
 	collectionGap = 4
 
+	// An ordered pipeline's writes are cheaper one by one than in a chain if a few are so large together.
+	maxOrderedBytes = 256 << 10
+
 	maxChainKeys    = 5000
 	firstChainLimit = 256       // items
 	maxForwardBytes = 256 << 10 // of the arguments that are forwarded together
@@ -28,40 +30,58 @@ const (
 // keys of different slots to be in different shards.
 type costs struct {
 	total, keys int
-	pending     bool                     // commands on data precede, since the last wait
-	writes      kv.PendingWrites[uint16] // by slot
+	bytes       int              // of the commands on data
+	pending     bool             // commands on data precede, since the last wait
+	round       kv.Round[uint16] // by slot
 }
 
 // add returns the costs with one more item.
-func (c costs) add(it Item, families *shard.Families) costs {
+func (c costs) add(it Item, f *Facts) costs {
 	var keys [][]byte
 	if it.onData() {
 		keys = it.Data.Keys()
+		c.bytes += it.Data.Size()
 	}
 	c.keys += it.Keys + len(keys)
 	switch {
-	case it.Kind == Exec, it.Kind == Script, families.Spans(keys):
+	case it.Kind == Exec, it.Kind == Script, f.Families.Spans(keys):
 		return c.wait(transactionCost)
 	case it.Kind == Publish && c.pending:
 		return c.wait(waitCost)
 	case it.local():
 		return c.wait(0)
-	case len(keys) > 0 && it.Data.IsWrite():
-		slot := families.Slot(keys[0])
-		if c.writes.Delay(*it.Data, slot) || it.Data.Alone() && c.writes.EndIn(slot) {
+	case len(keys) > 0:
+		slot, write := f.Families.Slot(keys[0]), it.Data.IsWrite()
+		if c.round.Delays(*it.Data, slot, f.Ordered) || write && it.Data.Alone() && c.round.WritesLast(slot) {
 			c = c.wait(waitCost)
 		}
-		c.writes.Add(slot)
+		c.round.Add(slot, write)
 	}
 	c.pending = true
 	return c
 }
 
 // wait returns the costs once all pending commands have been answered.
-func (c costs) wait(cost int) costs { return costs{total: c.total + cost, keys: c.keys} }
+func (c costs) wait(cost int) costs {
+	return costs{total: c.total + cost, keys: c.keys, bytes: c.bytes}
+}
 
-// neverWaits is a quick test for items without a cost, such as SET and GET.
-func (it Item) neverWaits() bool {
+// firstRound is a quick test for the first items, such as SET and GET. It returns how many go in
+// rounds without further thought, or 0.
+func (f *Facts) firstRound() int {
+	if f.Ordered && f.Waiting > 1 {
+		return f.leading(f.Waiting, Item.plainRead)
+	}
+	if f.leading(f.Waiting, Item.plain) == f.Waiting {
+		return f.Waiting
+	}
+	return 0
+}
+
+func (it Item) plainRead() bool { return it.plain() && !it.Data.IsWrite() }
+
+// plain says whether an item has no cost, unless its pipeline is ordered.
+func (it Item) plain() bool {
 	if !it.onData() {
 		return false
 	}
@@ -79,9 +99,9 @@ func (f *Facts) chainLength(limit int) (n int, pays bool) {
 	gap, end := 0, 0
 	for ; n < f.Waiting; n++ {
 		it := f.Item(n)
-		next := sum.add(it, f.Families)
+		next := sum.add(it, f)
 		waits := next.total > sum.total
-		full := next.keys > maxChainKeys || pays && n >= limit
+		full := next.keys > maxChainKeys || pays && n >= limit || f.Ordered && next.bytes > maxOrderedBytes
 		if full || it.Alone || it.Watches || waits && gap > maxChainGap {
 			break
 		}
@@ -104,22 +124,35 @@ func (f *Facts) chainLength(limit int) (n int, pays bool) {
 
 // wideLength returns how many of the first items are worth a wide batch, or 0. Unless it is full, the
 // batch must take no fewer than least, or it would break up a chain.
+//
+// Most items must write, since reads are cheaper outside the log. An ordered pipeline also logs the
+// reads between two writes, which saves a commit, and may leave those at its end for a round of their own.
 func (f *Facts) wideLength(least, most int) (n int) {
 	var sum costs
 	var batch wideBatch
-	full := false
-	for ; n < most && batch.add(f.Item(n)); n++ {
-		if f.Item(n).Watches && most > 1 {
+	full, saved := false, 0
+	for i := 0; i < most && batch.add(f.Item(i)); i++ {
+		it := f.Item(i)
+		if it.Watches && most > 1 {
 			break
 		}
-		next := sum.add(f.Item(n), f.Families)
-		full = batch.commands > txn.MaxWideCommands || batch.weight > txn.MaxWideWeight || next.keys > maxChainKeys
+		sum = sum.add(it, f)
+		full = batch.commands > txn.MaxWideCommands || batch.weight > txn.MaxWideWeight || sum.keys > maxChainKeys
 		if full {
 			break
 		}
-		sum = next
+		if batch.writes >= max(batch.reads, 1) {
+			n = i + 1
+			saved = sum.total
+		} else if !f.Ordered || !it.plainRead() || i-n >= maxChainGap {
+			break
+		}
 	}
-	if sum.total == 0 || n < least && !full {
+	end := n
+	for f.Ordered && end < least && f.Item(end).plainRead() {
+		end++
+	}
+	if saved == 0 || end < least && !full {
 		return 0
 	}
 	return n
@@ -130,7 +163,7 @@ type wideBatch struct {
 	reads, writes    int // items
 }
 
-// add says whether an item may follow. Most items must write, since reads are cheaper outside the log.
+// add says whether an item may follow.
 func (b *wideBatch) add(it Item) bool {
 	cmds := it.Commands
 	if it.onData() {
@@ -144,10 +177,11 @@ func (b *wideBatch) add(it Item) bool {
 	}
 	if slices.ContainsFunc(cmds, kv.Command.IsWrite) {
 		b.writes++
+		b.reads = min(b.reads, b.writes) // The reads before a write no longer count against the batch.
 	} else if len(cmds) > 0 {
 		b.reads++
 	}
-	return fits && b.writes >= max(b.reads, 1)
+	return fits
 }
 
 // forwards says whether the first n items run at their leader. That pays for a script that writes,

@@ -64,6 +64,7 @@ type Facts struct {
 	LedElsewhere func(n int) bool // whether the first n items have a leader to be forwarded to
 	Families     *shard.Families
 	Redirect     bool // the rules of Redis Cluster apply
+	Ordered      bool // the items take effect in their order, and not only those of one shard
 	Tracking     bool // the client's reads are registered at this node as they run
 	Failed       bool // an earlier write of the pipeline has failed
 	Idle         bool // the last polls have found nothing
@@ -148,8 +149,9 @@ func (f *Facts) next(h History) Choice {
 			return Choice{Way: Forwarded, Items: 1}
 		}
 		return Choice{Way: Chain, Items: 1}
-	case f.leading(f.Waiting, Item.neverWaits) == f.Waiting:
-		return f.inTurn(h, f.Waiting)
+	}
+	if n := f.firstRound(); n > 0 {
+		return f.inTurn(h, n)
 	}
 	n, chained := f.chainLength(cmp.Or(h.chainLimit, firstChainLimit))
 	if !h.wideRefused {

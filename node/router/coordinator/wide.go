@@ -67,7 +67,9 @@ func (c *Coordinator) RunSpanning(ctx context.Context, b WideBatch, caches kv.DB
 		c.CountRefusal(InSpanningBatch, ReasonLimit)
 		return nil, ErrNotWide
 	}
-	replies, err := c.spanning.Run(ctx, spanning.Request{Commands: b.Commands, Watches: b.Watches, NoRetry: b.NoRetry, Caches: caches.FilledBy(b.Commands)})
+	replies, err := c.spanning.Run(ctx, spanning.Request{
+		Commands: b.Commands, Watches: b.Watches, NoRetry: b.NoRetry, Pipeline: b.NoRetry && b.Execs == 0, Caches: caches.FilledBy(b.Commands),
+	})
 	lease.Shrink(memory)
 	if err == nil {
 		lease.Charge(int64(kv.Reply{Items: replies}.Footprint()))
@@ -86,6 +88,8 @@ type forSpanning struct{ *Coordinator }
 func (c forSpanning) Cluster(ctx context.Context) txn.Cluster { return c.cluster(ctx) }
 
 func (c forSpanning) NewOwner() txn.Owner { return c.newOwner() }
+
+func (c forSpanning) CleanUp(task func(txn.Cluster) error) { c.cleanUp(task) }
 
 func (c forSpanning) TakeID(ctx context.Context, reach txn.Reach) (txn.ID, error) {
 	id, ok := c.lanes.take(ctx, reach)

@@ -17,6 +17,7 @@ import (
 type Options struct {
 	Redirect bool // Config.Redirect may answer its commands
 	ReadOnly bool // this node's replicas answer reads; see reads.Config.MaxStaleness
+	Ordered  bool // its commands are on one shard, or are reads of one group, and run in their order
 	Admitted bool // its commands stem from an admitted request, so they are neither redirected nor wait for memory
 	Async    bool // the caller sends nothing itself, and so notices the end of its context at once
 }
@@ -105,6 +106,7 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundSt
 	for i := range cmds {
 		o := &r.ops[i]
 		o.Cmd = cmds[i]
+		o.Shard = shards[i]
 		if overload != nil && o.Cmd.IsWrite() {
 			o.Reply = kv.ErrorOf(overload).Reply()
 			continue
@@ -116,7 +118,11 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundSt
 			}
 		}
 		hot := c.set.cfg.Record(o.Cmd, shards[i])
-		r.link(o, shards[i], len(cmds) == 1, segment.ReadState{ReadOnly: opt.ReadOnly, Hot: hot})
+		behind := shards[i]
+		if opt.Ordered {
+			behind = shards[0]
+		}
+		r.link(o, behind, len(cmds) == 1, segment.ReadState{ReadOnly: opt.ReadOnly, Hot: hot})
 	}
 	return r
 }

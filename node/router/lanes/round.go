@@ -67,7 +67,8 @@ func (r *roundState) recycle() {
 	roundStates.Put(r)
 }
 
-// link puts a command behind the earlier ones of its shard. single says that it need not look for any.
+// link puts a command behind the earlier ones that were linked with the same shard, which is usually
+// its own. single says that it need not look for any.
 func (r *roundState) link(o *segment.Op, id shard.ID, single bool, read segment.ReadState) {
 	write := o.Cmd.IsWrite()
 	r.wrote = r.wrote || write
@@ -84,7 +85,7 @@ func (r *roundState) link(o *segment.Op, id shard.ID, single bool, read segment.
 	}
 	r.segs = r.segs[:len(r.segs)+1] // within its capacity: others point into it
 	s := &r.segs[len(r.segs)-1]
-	s.Shard = id
+	s.Shard = o.Shard
 	s.Write = write
 	s.Add(o)
 	r.call.Add(s, last)

@@ -82,7 +82,7 @@ func (m *message) add(s *segment.Segment) bool {
 		if s.Marked() {
 			m.request.SetMark(len(m.reads), s.Read.Since)
 		}
-		m.reads = append(m.reads, group.Read{Shard: s.Shard, Command: p.Cmd})
+		m.reads = append(m.reads, group.Read{Shard: p.Shard, Command: p.Cmd})
 		m.reads[len(m.reads)-1].Command.Room = m.room()
 		m.bytes += size
 	}

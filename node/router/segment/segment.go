@@ -14,6 +14,7 @@ import (
 // Op is one command on its way.
 type Op struct {
 	Cmd   kv.Command
+	Shard shard.ID
 	Reply kv.Reply
 	Seg   *Segment
 
@@ -26,9 +27,10 @@ type Op struct {
 type OpState uint8
 
 // Segment is a run of a connection's commands on one shard, all reads or all writes, which may go together.
+// The reads of an ordered round are one segment, even if they are on several shards.
 type Segment struct {
 	Call      *Call
-	Shard     shard.ID
+	Shard     shard.ID // of the first command without a reply, which decides where the segment is sent
 	Write     bool
 	Ops       []*Op
 	Submitted bool        // Only the connection uses it.
@@ -50,7 +52,7 @@ type ReadState struct {
 
 	// Of a part of a wave.SpanningRead, which is one read.
 	Since   wave.Mark
-	Lookups *kv.Lookups // of all parts; it may be changed only inside Answer
+	Lookups *kv.Lookups // It may be changed only inside Answer.
 
 	// Call.mu guards these, since the connection may expire a segment that a sender holds.
 	at       int  // reads answered
@@ -107,6 +109,7 @@ func (s *Segment) Answer(fill func(unanswered []*Op) int) (over bool) {
 		s.Read.attempts = 0
 	}
 	if s.Read.at < len(s.Ops) {
+		s.Shard = s.Ops[s.Read.at].Shard
 		return false
 	}
 	s.Read.gone = true

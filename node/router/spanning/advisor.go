@@ -18,9 +18,10 @@ const maxIdleKeys = 4
 // Advisor feeds the outcomes of a node's batches and attempts to package contention, under a lock.
 // The zero value knows nothing.
 type Advisor struct {
-	mu        sync.Mutex
-	keys      contention.Keys
-	latencies contention.Latencies
+	mu         sync.Mutex
+	keys       contention.Keys
+	latencies  contention.Latencies
+	collisions contention.Collisions
 }
 
 // AppendIdle adds those of some keys to a txn.Plan.Idle that belong there.
@@ -58,7 +59,15 @@ func (a *Advisor) routeOf(j *job, usualHome shard.GID) (_ route, ok bool) {
 	if home == 0 {
 		home = usualHome
 	}
-	return route{home: home, late: a.latencies.Late(j.batch.Shares, home, now), caches: j.caches}, ok
+	late := a.latencies.Late(j.batch.Shares, home, now)
+	queued := j.queued && late == 0 // A late group would hold up all who wait for the token.
+	return route{home: home, late: late, caches: j.caches, pipelines: j.pipeline, queued: queued}, ok
+}
+
+func (a *Advisor) pipelinesCollide(caches kv.DBSet) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.collisions.Frequent(caches, time.Now().UnixMilli())
 }
 
 // timeout returns how long a job waits for a group before its Commit, if others suffer from the wait.
@@ -79,10 +88,13 @@ func (a *Advisor) usualSilence() time.Duration {
 }
 
 // noteSteps learns how the groups have answered a commit.
-func (a *Advisor) noteSteps(s *txn.SharedCommit, via route) {
+func (a *Advisor) noteSteps(s *txn.SharedCommit, via route, outcome error) {
 	now := time.Now().UnixMilli()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if via.pipelines && !via.queued && via.late == 0 {
+		a.collisions.Note(via.caches, errors.Is(outcome, txn.ErrBusy), now)
+	}
 	for gid, e := range s.Executions {
 		switch {
 		case gid == via.home && via.caches != kv.DBSet{}: // It may have waited for eviction.

@@ -58,7 +58,7 @@ func (r *Runner) runPhases(via route, jobs []*job) (refused []shard.GID, err err
 		err = s.Commit(r.coordinator.Cluster(ctx))
 	}
 	if !errors.Is(ctx.Err(), context.Canceled) { // A client that hangs up tells nothing of the groups.
-		r.advisor.noteSteps(s, via)
+		r.advisor.noteSteps(s, via, err)
 	}
 	r.coordinator.Finish(id, s, len(jobs), err)
 	if _, refused := errors.AsType[txn.Refusal](err); refused && len(jobs) > 1 {

@@ -14,8 +14,7 @@ import (
 const (
 	// While fewer than fewJobs are under way, a job waits for nobody.
 	fewJobs = 4
-	// slowCommit is how long a commit may hold up other jobs, unless most groups are slow. It may be
-	// waiting for a group that they do not need.
+	// slowCommit is how long jobs wait for a lane, a stamp or a late group if they could go on without it.
 	slowCommit = time.Second
 
 	// The limits of a shared commit, whose steps must fit a log entry of the usual size.
@@ -53,6 +52,9 @@ type route struct {
 	home   shard.GID // so a commit in doubt concerns only jobs with keys there
 	late   shard.GID // a participant that would delay other jobs, or 0
 	caches kv.DBSet  // in which the Commit may wait for eviction
+
+	pipelines bool
+	queued    bool // the commits of pipelines run one at a time in the whole cluster
 }
 
 type pools struct {
@@ -67,7 +69,7 @@ func (ps *pools) of(via route) *pool {
 		ps.byRoute = map[route]*pool{} // A pool that is dropped still finishes its jobs.
 	}
 	if ps.byRoute[via] == nil {
-		ps.byRoute[via] = &pool{limit: maxJobs}
+		ps.byRoute[via] = &pool{via: via, limit: maxJobs}
 	}
 	return ps.byRoute[via]
 }
@@ -75,6 +77,8 @@ func (ps *pools) of(via route) *pool {
 // pool gathers jobs for shared commits. A commit starts once as many jobs wait as are under way,
 // and runs on the goroutine of its first job.
 type pool struct {
+	via route
+
 	mu       sync.Mutex
 	waiting  []*job
 	size     size    // of the waiting jobs, which always fit one commit
@@ -82,17 +86,35 @@ type pool struct {
 	limit    float64 // of the jobs in a commit
 }
 
-// run returns once a job has the outcome of one attempt. Its commit holds up others for at most timeout.
-func (p *pool) run(j *job, timeout time.Duration, commit func([]*job)) {
+// join returns the jobs of a commit that the caller must run, its own first. It returns nil once
+// another goroutine has given the job the outcome of one attempt.
+func (p *pool) join(j *job) []*job {
 	j.turn = make(chan []*job, 1)
 	p.add(j)
-	jobs := p.await(j)
-	if jobs == nil {
-		return
+	return p.await(j)
+}
+
+// topUp adds the jobs that have come since a commit was formed, if they fit.
+func (p *pool) topUp(jobs []*job) []*job {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	total := p.size
+	for _, j := range jobs {
+		total = total.plus(j.size)
 	}
+	if !total.fits() {
+		return jobs
+	}
+	return append(jobs, p.takeWaiting()...)
+}
+
+// run runs a commit, which holds up others for at most timeout.
+func (p *pool) run(jobs []*job, timeout time.Duration, commit func()) {
 	timer := time.AfterFunc(timeout, func() { p.release(len(jobs)) })
-	commit(jobs)
-	p.adapt(len(jobs), j.err)
+	commit()
+	if !p.via.pipelines { // They queue instead.
+		p.adapt(len(jobs), jobs[0].err)
+	}
 	for _, other := range jobs[1:] {
 		other.turn <- nil
 	}
@@ -147,16 +169,24 @@ func (p *pool) release(jobs int) {
 }
 
 func (p *pool) startIfDue() {
+	if p.via.queued && p.underWay > 0 {
+		return
+	}
 	if p.underWay < fewJobs || len(p.waiting) >= min(p.underWay, int(p.limit)) {
 		p.start()
 	}
 }
 
 func (p *pool) start() {
-	if len(p.waiting) > 0 {
-		p.underWay += len(p.waiting)
-		p.waiting[0].turn <- p.waiting
+	if jobs := p.takeWaiting(); len(jobs) > 0 {
+		jobs[0].turn <- jobs
 	}
+}
+
+func (p *pool) takeWaiting() []*job {
+	jobs := p.waiting
+	p.underWay += len(jobs)
 	p.waiting = nil
 	p.size = size{}
+	return jobs
 }

@@ -39,6 +39,8 @@ type Coordinator interface {
 	NewOwner() txn.Owner
 	// TakeID waits for a free lane. Finish must follow.
 	TakeID(context.Context, txn.Reach) (txn.ID, error)
+	// CleanUp runs a task in the background.
+	CleanUp(func(txn.Cluster) error)
 	// Finish counts an attempt of so many batches, frees its lane, and begins to release its locks.
 	Finish(id txn.ID, s *txn.SharedCommit, batches int, outcome error)
 }
@@ -63,17 +65,20 @@ type Request struct {
 	Commands []kv.Command
 	Watches  []txn.Watch // the request is refused if one has changed
 	NoRetry  bool        // it is refused at any failure, since its commands may also run one by one
+	Pipeline bool        // the commands are together only to keep their order
 	Caches   kv.DBSet    // to which the commands may add
 }
 
 // job is a Request on its way. The goroutine that runs its commit owns it.
 type job struct {
-	ctx     context.Context
-	batch   *txn.SpanningBatch
-	size    size
-	noRetry bool
-	caches  kv.DBSet
-	turn    chan []*job // a commit to run, or nil once another goroutine is done with the job
+	ctx      context.Context
+	batch    *txn.SpanningBatch
+	size     size
+	noRetry  bool
+	pipeline bool
+	queued   bool // see route
+	caches   kv.DBSet
+	turn     chan []*job // a commit to run, or nil once another goroutine is done with the job
 
 	// The outcome of its last attempt.
 	err     error
@@ -89,7 +94,7 @@ func (r *Runner) Run(ctx context.Context, req Request) ([]kv.Reply, error) {
 	if !ok {
 		return nil, Refusal{errIndivisible}
 	}
-	j := &job{ctx: ctx, batch: batch, noRetry: req.NoRetry, size: sizeOf(req.Commands), caches: req.Caches}
+	j := &job{ctx: ctx, batch: batch, noRetry: req.NoRetry, pipeline: req.Pipeline, size: sizeOf(req.Commands), caches: req.Caches}
 	r.attempt(j, len(req.Watches) > 0)
 	switch {
 	case j.err == nil:
@@ -103,7 +108,11 @@ func (r *Runner) Run(ctx context.Context, req Request) ([]kv.Reply, error) {
 // attempt tries a job for as long as that promises more than a transaction. One with watches
 // shares no commit, since a group checks them before any command.
 func (r *Runner) attempt(j *job, watched bool) {
-	r.try(j, !watched)
+	if j.pipeline {
+		r.tryPipeline(j)
+	} else {
+		r.try(j, !watched)
+	}
 	if j.shared && !j.late && errors.Is(j.err, txn.ErrUnprepared) && j.ctx.Err() == nil {
 		// The silent group now counts as late, which gives its jobs their own pool. If each
 		// went on alone instead, an overloaded cluster would get many times the commits.
@@ -153,11 +162,24 @@ func (r *Runner) try(j *job, mayShare bool) {
 	switch {
 	case j.err != nil:
 	case mayShare:
-		timeout := max(r.advisor.timeout(via), slowCommit)
-		r.pools.of(via).run(j, timeout, func(jobs []*job) { r.commit(via, jobs...) })
+		r.share(j, via)
 	default:
 		r.commit(via, j)
 	}
+}
+
+// share makes an attempt together with other jobs.
+func (r *Runner) share(j *job, via route) {
+	p := r.pools.of(via)
+	jobs := p.join(j)
+	if jobs == nil {
+		return
+	}
+	if via.queued {
+		defer r.takeToken(via.caches)()
+		jobs = p.topUp(jobs)
+	}
+	p.run(jobs, r.advisor.timeout(via), func() { r.commit(via, jobs...) })
 }
 
 // stamp does not wait long for a group if the job's commands can go on one by one.

@@ -59,14 +59,15 @@ type Progress struct {
 }
 
 // Start creates the keys, whose names begin with prefix, and starts the clients.
-// Illegal histories are drawn in dir.
-func Start(prefix string, seed uint64, dir string, targets func() []load.Target) (*Load, error) {
+// Illegal histories are drawn in dir. without names the workloads whose guarantee an old release lacks.
+func Start(prefix string, seed uint64, dir string, targets func() []load.Target, without ...string) (*Load, error) {
 	l := &Load{targets: targets, bank: newBank(prefix), large: newLarge(prefix), progress: Progress{Effects: map[string]int{}}}
 	l.workloads = []workload{
 		l.bank.workload(), skewWorkload(prefix), multiKeyWorkload(prefix, dir),
 		listWorkload(prefix), moveWorkload(prefix), zsetWorkload(prefix), streamWorkload(prefix), pipelineWorkload(prefix),
-		l.large.workload(), fieldsWorkload(prefix), burstWorkload(prefix), onceWorkload(prefix),
+		l.large.workload(), fieldsWorkload(prefix), burstWorkload(prefix), onceWorkload(prefix), orderWorkload(prefix),
 	}
+	l.workloads = slices.DeleteFunc(l.workloads, func(w workload) bool { return slices.Contains(without, w.name) })
 	c := l.newClient(0, seed)
 	defer c.conn.Close()
 	for _, w := range l.workloads {
