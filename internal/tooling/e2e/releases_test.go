@@ -112,10 +112,10 @@ func wantVersion(t *testing.T, want version.Cluster, nodes ...*harness.Node) {
 	}
 }
 
-func finalizeRefused(t *testing.T, n *harness.Node, words string) {
+func finalizeRefused(t *testing.T, n *harness.Node, words string, flags ...string) {
 	t.Helper()
 	before := versionAt(t, n)
-	_, errs, status := n.CLI(time.Minute, "upgrade", "finalize")
+	_, errs, status := n.CLI(time.Minute, append([]string{"upgrade", "finalize"}, flags...)...)
 	if status != 1 || !strings.Contains(errs, words) || strings.Count(errs, "\n") != 1 {
 		t.Fatalf("finalize: exit status %d and %q, want 1 and one line with %q", status, errs, words)
 	}

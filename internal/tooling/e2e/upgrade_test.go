@@ -115,12 +115,11 @@ func rollWithPoints(t *testing.T, c *harness.Cluster) (dir string, last func(*ha
 
 // rollAndFinalize upgrades a cluster of three groups, rolls back and upgrades again under
 // transactions, scripts and queues, with a move in each round. Backups of both releases
-// restore in the other. If the old release has the latest version, there is nothing to finalize.
+// restore in the other.
 func rollAndFinalize(t *testing.T, c *harness.Cluster, unchanged func(*harness.Node)) {
 	old := c.Nodes[0].Bin
 	a, kept := c.Nodes[0], keepsReplicas(t, c)
 	from := versionAt(t, a)
-	finalizes := from < version.Latest
 	restoresIn := func(bin string) {
 		dir, spec := filepath.Join(t.TempDir(), "backup"), harness.Three(1)[0]
 		wantBackup(t, a, 0, "", "create", dir)
@@ -131,7 +130,7 @@ func rollAndFinalize(t *testing.T, c *harness.Cluster, unchanged func(*harness.N
 		must(t, empty.Close())
 	}
 	restoresIn(thisRelease)
-	l, err := txnload.Start("upgrade", 1, t.ArtifactDir(), func() []workload.Target { return clientTargets(c) })
+	l, err := txnload.Start("upgrade", 1, t.ArtifactDir(), func() []workload.Target { return clientTargets(c) }, "order")
 	must(t, err)
 	stop := sync.OnceFunc(l.Stop)
 	defer stop()
@@ -145,9 +144,7 @@ func rollAndFinalize(t *testing.T, c *harness.Cluster, unchanged func(*harness.N
 			}
 			restartWith(t, n, bin)
 			if round == 0 && i == 0 {
-				if finalizes {
-					finalizeRefused(t, a, "an old release runs on b, c")
-				}
+				finalizeRefused(t, a, "an old release runs on b, c")
 				restoresIn(old)
 			}
 			if i == 1 { // Both releases apply the same entries, of every workload.
@@ -173,10 +170,37 @@ func rollAndFinalize(t *testing.T, c *harness.Cluster, unchanged func(*harness.N
 		t.Errorf("%q", faults)
 	}
 	replicasEqual(t, a)
-	if finalizes {
-		wantRefusedBy(t, c, old)
-	}
+	wantRefusedBy(t, c, old)
 	unchanged(a)
+	kept()
+}
+
+func TestUpgradeWithout(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, harness.Three(1)...)
+	a, old := c.Nodes[0], c.Nodes[2]
+	old.Bin = lastRelease(t)
+	must(t, c.Start())
+	awaitCheck(t, a)
+	finalizeRefused(t, a, "an old release runs on c", "--without", "c")
+	must(t, old.Kill())
+	leader(t, c, 0)
+	finalizeRefused(t, a, "no answer from c")
+	finalizeRefused(t, a, `no member "d"`, "--without", "d")
+	cli(t, a, 0, "upgrade", "finalize", "--without", "c")
+	cli(t, a, 0, "upgrade", "finalize")
+	must(t, dial(t, a).Set(t.Context(), "k", "v", 0).Err())
+
+	kept := keepsReplicas(t, c)
+	must(t, old.Start())
+	named(t, a, "c runs a release that is too old")
+	if got, err := dial(t, old).Get(t.Context(), "k").Result(); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") && !strings.HasPrefix(err.Error(), "TRYAGAIN") {
+		t.Errorf("a read at the old node: %q, %v", got, err)
+	}
+	restartWith(t, old, thisRelease)
+	wantVersion(t, version.Latest, c.Nodes...)
+	replicasEqual(t, a)
 	kept()
 }
 
