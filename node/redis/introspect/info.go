@@ -53,6 +53,9 @@ func (r request) info() kv.Reply {
 	if wanted["latencystats"] || wanted["all"] || wanted["everything"] {
 		sections = append(sections, r.Stats.latencySection())
 	}
+	if wanted["writes"] {
+		sections = append(sections, r.writesSection())
+	}
 	if r.client.AtSentinelPort {
 		sections = r.asSentinel(sections)
 	}

@@ -36,6 +36,7 @@ type Stats struct {
 	received atomic.Int64
 	errors   atomic.Int64
 	byCode   errorStats
+	writes   [kv.Databases + 1]writeCounts // by the product's number of the database
 	slow     *slowlog.Log
 	metrics  *Metrics
 	now      func() time.Time
@@ -88,6 +89,7 @@ func (s *Stats) Rejected(cmd *command.Command) { s.commands[cmd.FullName].reject
 // RanData counts commands on data that were executed together, and logs them if
 // that was slow. A run of one command updates the shared counters once.
 func (s *Stats) RanData(c *clients.Client, cmds []kv.Command, replies []kv.Reply, took time.Duration) {
+	s.countDataWrites(c, cmds)
 	run := 0
 	for i, cmd := range cmds {
 		s.metrics.ops[cmd.Op].Observe(took.Seconds())
@@ -109,7 +111,7 @@ func (s *Stats) RanData(c *clients.Client, cmds []kv.Command, replies []kv.Reply
 
 // Ran counts a command that the node answered itself, and logs it if it was slow.
 func (s *Stats) Ran(c *clients.Client, cmd *command.Command, args [][]byte, p kv.Reply, took time.Duration) {
-	s.RanInExec(cmd, p, took)
+	s.RanInExec(c, cmd, p, took)
 	s.metrics.local[cmd.FullName].Observe(took.Seconds())
 	if s.slow.Slow(took) {
 		s.slow.Add(s.slowCall(c, took), string(args[0]), redact(cmd, args[1:]))
@@ -117,7 +119,8 @@ func (s *Stats) Ran(c *clients.Client, cmd *command.Command, args [][]byte, p kv
 }
 
 // RanInExec counts a queued command. The slow log and the histogram show its EXEC.
-func (s *Stats) RanInExec(cmd *command.Command, p kv.Reply, took time.Duration) {
+func (s *Stats) RanInExec(c *clients.Client, cmd *command.Command, p kv.Reply, took time.Duration) {
+	s.countWrite(c, cmd)
 	stats := s.commands[cmd.FullName]
 	if stats.add(1, took); p.Kind == kv.Error {
 		stats.failed.Add(1)
