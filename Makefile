@@ -39,7 +39,7 @@ test-releases: ## replicas of this tree stay equal to those of the last release
 	go test -tags redis -count=1 -timeout 1h -run TestMixedReleases ./internal/tooling/differential
 test-pins: ## the newest cluster version and backup format are pinned, as a release needs
 	go test -tags release -count=1 -run TestPinned .
-test-import: ## import and export with Redis 7, Redis 8.8 and Valkey 9, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER, SHARDKV_VALKEY_SERVER or PATH
+test-import: ## import and export with Redis 7, Redis 8.8, Valkey 9 and Kvrocks, from SHARDKV_REDIS_SERVER, SHARDKV_REDIS8_SERVER, SHARDKV_VALKEY_SERVER, SHARDKV_KVROCKS or PATH
 	go test -tags redis -count=1 ./internal/rediscopy
 test-s3: ## back up to SeaweedFS, from SHARDKV_WEED or PATH
 	go test -tags s3 -count=1 ./internal/backup/archive

@@ -38,12 +38,13 @@ func (c *command) importRedis() *ucli.Command {
 		Name:      "import",
 		Usage:     "copy a running Redis, a Redis Cluster or dump files; exit status 1 if a key is skipped",
 		ArgsUsage: redisURLUsage + " | FILE...",
-		Description: "Keys of the same name are replaced. Without /DB or --db, all databases are copied.\n" +
+		Description: "The databases that it would write must be empty. Without /DB or --db, all databases are copied.\n" +
 			"A FILE may be gzipped, and may be s3://BUCKET/NAME.\n" +
 			"SHARDKV_SOURCE_PASSWORD keeps the source's password off the command line.",
 		Flags: append(redisFlags("source"),
 			&ucli.IntFlag{Name: "db", Value: -1, DefaultText: "all", Usage: "read only database `N` of a file"},
 			&ucli.BoolFlag{Name: "follow", Usage: "copy into empty databases, then copy changes and deletions until Ctrl-C"},
+			&ucli.BoolFlag{Name: "replace", Usage: "accept databases with keys: those of the same name are replaced, the others stay"},
 			&ucli.BoolFlag{Name: "check", Usage: "write nothing and name the keys that differ; exit status 1 if any does"},
 			instanceRoleFlag()),
 		Before: arity(1, -1),
@@ -51,6 +52,8 @@ func (c *command) importRedis() *ucli.Command {
 			switch follow, check := cmd.Bool("follow"), cmd.Bool("check"); {
 			case follow && check:
 				return usagef("--follow and --check exclude each other: check after --follow has ended")
+			case follow && cmd.Bool("replace"):
+				return usagef("--follow refuses --replace, since it would delete the keys that the source lacks: empty the databases first")
 			case follow:
 				return c.withRedis(ctx, cmd, "source", (*copyRun).follow)
 			case check:
@@ -79,6 +82,8 @@ func (c *command) exportRedis() *ucli.Command {
 
 func redisFlags(role string) []ucli.Flag {
 	return []ucli.Flag{
+		matchFlag("take only the keys that match `PATTERN`"),
+		excludeFlag(),
 		&ucli.StringFlag{Name: role + "-ca", Usage: "trust the CA in `FILE` for the " + role + ", instead of the system's"},
 		&ucli.StringFlag{Name: role + "-cert", Usage: "show the " + role + " the client certificate in `FILE`"},
 		&ucli.StringFlag{Name: role + "-key", Usage: "`FILE` with the key of that certificate"},
@@ -120,6 +125,10 @@ func (c *command) withRedis(ctx context.Context, cmd *ucli.Command, role string,
 	}
 	if err != nil {
 		return usagef("%v", err)
+	}
+	r.Replace = cmd.Bool("replace")
+	if r.Filter, err = keyFilter(cmd); err != nil {
+		return err
 	}
 	if r.client, r.raw, err = globalFlags(ctx, cmd); err != nil {
 		return err
@@ -182,6 +191,7 @@ func (r *copyRun) importAll() error {
 	if r.file != nil {
 		run = r.file.Import
 	}
+	r.StateFile = r.stateFile("import")
 	evictions := watchEvictions(r.ctx, r.cmd)
 	result, err := run(r.ctx, r.Options)
 	if err == nil {
@@ -191,7 +201,7 @@ func (r *copyRun) importAll() error {
 }
 
 func (r *copyRun) export() error {
-	result, err := rediscopy.Export(r.ctx, r.Options, r.cmd.Bool("replace"))
+	result, err := rediscopy.Export(r.ctx, r.Options)
 	return r.finish(result, r.interrupted(err, "the export is incomplete: run it again with --replace"))
 }
 
@@ -204,9 +214,10 @@ func (r *copyRun) interrupted(err error, consequence string) error {
 
 func (r *copyRun) follow() error {
 	var logged time.Time
+	r.StateFile = r.stateFile("follow")
 	evictions := watchEvictions(r.ctx, r.cmd)
 	result, err := rediscopy.Follow(r.ctx, rediscopy.FollowOptions{
-		Options: r.Options, StateFile: r.stateFile(),
+		Options: r.Options,
 		Warn: func(line string) {
 			r.terminal.end()
 			r.c.warn([]string{line})
@@ -230,13 +241,17 @@ func (r *copyRun) follow() error {
 	return r.finish(result, err)
 }
 
-// stateFile is named after the cluster and the source.
-func (r *copyRun) stateFile() string {
+// stateFile is named after the cluster, the source and the filter.
+func (r *copyRun) stateFile(kind string) string {
 	var s api.Status
 	_, _ = r.client.get(r.ctx, "/v1/status", nil, answerTimeout, &s) // else the node stands for its cluster
 	dir, _ := os.UserCacheDir()
-	name := sha256.Sum256([]byte(cmp.Or(s.Cluster.ID, r.node.ID) + " " + r.Redis.Name()))
-	return filepath.Join(cmp.Or(dir, os.TempDir()), "shardkv", fmt.Sprintf("follow-%x.json", name[:8]))
+	source := r.Redis.Name()
+	if r.file != nil {
+		source = fmt.Sprint(r.file.Paths, r.file.DB)
+	}
+	name := sha256.Sum256(fmt.Appendf(nil, "%s %s %q", cmp.Or(s.Cluster.ID, r.node.ID), source, r.Filter))
+	return filepath.Join(cmp.Or(dir, os.TempDir()), "shardkv", fmt.Sprintf("%s-%x.json", kind, name[:8]))
 }
 
 func (r *copyRun) check() error {

@@ -28,6 +28,7 @@ type key struct {
 	name, kind string
 	size       int64    // bytes; an estimate for a collection
 	err        error    // the outcome of the last attempt
+	bitmap     bool     // The source is a Kvrocks, which answers GET for it, but not STRLEN.
 	partial    bool     // the destination may hold a part of it
 	slot       uint16   // in a window
 	written    *tally   // while it is copied in pages
@@ -58,6 +59,9 @@ type copier struct {
 	noDatabase error               // the destination's refusal of SELECT
 	once       bool                // a key that changes while it is copied gets no further attempt
 
+	keepsEarlier bool   // see replaceCollection
+	spool        *spool // if set, it takes the writes of a collection in the place of dst
+
 	skipEntries   bool // a comparison takes the entries of streams to be equal
 	anyDifference bool // a comparison skips the value of a key whose expiry differs
 }
@@ -73,6 +77,9 @@ func newCopier(ctx context.Context, src, dst *server, db int) copier {
 		if hasCode(err, "ERR DB index") {
 			c.noDatabase = fmt.Errorf("%w: the destination has too few databases; in Redis, raise the setting `databases`", err)
 		}
+	}
+	if dst.databases > 0 && db >= dst.databases {
+		c.noDatabase = refusal("the destination lacks this database")
 	}
 	return c
 }
@@ -152,7 +159,10 @@ func (c copier) estimate(ctx context.Context, keys []*key) {
 func (c copier) describe(ctx context.Context, keys []*key) (strs, collections []*key) {
 	for i, r := range c.src.pipeline(ctx, forEach(keys, "type")) {
 		k := keys[i]
-		switch k.kind, k.err = r.Text(); {
+		k.err = r.Err()
+		kind, _ := r.Text()
+		k.setKind(kind)
+		switch {
 		case k.err != nil:
 		case k.kind == "none":
 			k.err = errGone
@@ -166,16 +176,45 @@ func (c copier) describe(ctx context.Context, keys []*key) (strs, collections []
 			k.err = unsupported(k.kind)
 		}
 	}
-	for i, r := range c.src.pipeline(ctx, forEach(strs, "strlen")) {
-		k := strs[i]
-		if k.size, k.err = r.Int64(); k.size > kv.MaxString {
+	c.measureStrings(ctx, strs)
+	for _, k := range strs {
+		if k.size > kv.MaxString {
 			k.err = tooLong("value", k.size, kv.MaxString)
 		}
 	}
 	return slices.DeleteFunc(strs, func(k *key) bool { return k.err != nil }), collections
 }
 
+// setKind takes the source's reply to TYPE. Redis has bitmaps as strings, and Kvrocks as a type of their own.
+func (k *key) setKind(kind string) {
+	k.kind = kind
+	k.bitmap = kind == "bitmap"
+	if k.bitmap {
+		k.kind = "string"
+	}
+}
+
+// measureStrings reads the sizes of strings at the source. That of a bitmap may be one byte short.
+func (c copier) measureStrings(ctx context.Context, keys []*key) {
+	commands := forEach(keys, "strlen")
+	for i, k := range keys {
+		if k.bitmap {
+			commands[i] = command{"bitpos", k.name, 0, -1} // the first clear bit from the last byte on
+		}
+	}
+	for i, r := range c.src.pipeline(ctx, commands) {
+		k := keys[i]
+		k.size, k.err = r.Int64()
+		if k.bitmap {
+			k.size = (k.size + 7) / 8
+		}
+	}
+}
+
 func unsupported(kind string) error {
+	if kind == "hyperloglog" {
+		return refusal("Kvrocks has no command that reads a HyperLogLog: add its elements again")
+	}
 	return refusal(fmt.Sprintf("the type %q is not supported", kind))
 }
 

@@ -60,6 +60,7 @@ func Check(ctx context.Context, o Options) (r Comparison, err error) {
 		return r, fmt.Errorf("%w; the check is incomplete: run it again", err)
 	}
 	r.Warnings = append(l.warnings(after), warnHiddenKeys(ctx, l.dst)...)
+	r.Warnings = append(r.Warnings, l.warnNotifications(ctx)...)
 	if l.dst.metFieldTimes.Load() && l.src.noFieldTimes.Load() {
 		r.Warnings = append(r.Warnings, warnUncomparedTTLs)
 	}

@@ -29,14 +29,10 @@ var collectionTypes = map[string]collectionType{
 // write would create it again with only the remaining elements. An eviction has that
 // effect too, so the rest of an evicted key is deleted.
 func (c copier) copyCollection(ctx context.Context, k *key) error {
-	if err := c.dst.do(ctx, "del", k.name).Err(); err != nil {
-		return err
-	}
-	k.partial = true
 	k.written = &tally{expiring: map[int64]int64{}}
 	defer func() { k.written = nil }()
-	at, err := c.copyElements(ctx, k)
-	if err == nil || changed(err) {
+	at, err := c.writeElements(ctx, k)
+	if k.partial && (err == nil || changed(err)) {
 		evicted, err := c.wasEvicted(ctx, k)
 		if err != nil {
 			return err
@@ -49,6 +45,23 @@ func (c copier) copyCollection(ctx context.Context, k *key) error {
 		return err
 	}
 	return c.dst.do(ctx, "pexpireat", k.name, at).Err()
+}
+
+func (c copier) writeElements(ctx context.Context, k *key) (expireAt int64, err error) {
+	if c.keepsEarlier && c.dst.do(ctx, "exists", k.name).Val() != int64(0) {
+		return c.replaceCollection(ctx, k)
+	}
+	if err := c.clear(ctx, k); err != nil {
+		return 0, err
+	}
+	return c.copyElements(ctx, k)
+}
+
+// clear precedes the first element.
+func (c copier) clear(ctx context.Context, k *key) error {
+	err := c.dst.do(ctx, "del", k.name).Err()
+	k.partial = k.partial || err == nil
+	return err
 }
 
 func (c copier) copyElements(ctx context.Context, k *key) (expireAt int64, err error) {
@@ -173,7 +186,7 @@ func (c copier) push(ctx context.Context, k *key, items []any, length int64) err
 		return err
 	}
 	k.written.add(int64(len(items)), nil)
-	if len(items) > 0 && stored != length { // the cluster client resends after a lost connection
+	if c.spool == nil && len(items) > 0 && stored != length { // the cluster client resends after a lost connection
 		return errChanged
 	}
 	return nil
@@ -191,7 +204,13 @@ func (c copier) add(ctx context.Context, prefix command, items []any, width int)
 	}
 	for page := range slices.Chunk(command(items), maxPageSize*width) {
 		for _, elements := range splitBySize(slices.Collect(slices.Chunk(page, width)), command.size) {
-			last, err = c.dst.do(ctx, slices.Concat(prefix, slices.Concat(elements...))...).Int64()
+			write := slices.Concat(prefix, slices.Concat(elements...))
+			if c.spool != nil {
+				last = int64(len(elements))
+				err = c.spool.add(write)
+			} else {
+				last, err = c.dst.do(ctx, write...).Int64()
+			}
 			if err != nil {
 				return 0, 0, err
 			}
@@ -216,6 +235,9 @@ func (c command) size() (bytes int) {
 
 // write sends commands in pipelines of bounded size, and stops after an error.
 func (c copier) write(ctx context.Context, commands []command) error {
+	if c.spool != nil && len(commands) > 0 {
+		return c.spool.add(commands...)
+	}
 	for page := range slices.Chunk(commands, maxPageSize) {
 		for _, piece := range splitBySize(page, command.size) {
 			for _, r := range c.dst.pipeline(ctx, piece) {

@@ -93,7 +93,8 @@ func (c copier) compareHeaders(ctx context.Context, keys []*key, sources []heade
 	for i, k := range keys {
 		src, dst := sources[i], destinations[i]
 		at := max(src.expireAt, dst.expireAt)
-		k.kind = src.kind
+		k.setKind(src.kind)
+		src.kind = k.kind
 		k.err = cmp.Or(src.err, dst.err)
 		if at-min(src.expireAt, dst.expireAt) > slack {
 			k.difference = "its expiry differs" // Any other difference replaces this one.
@@ -119,21 +120,24 @@ func (c copier) compareHeaders(ctx context.Context, keys []*key, sources []heade
 }
 
 func (c copier) compareStrings(ctx context.Context, keys []*key) {
-	// each reads both sides, and returns the source's replies.
-	each := func(keys []*key, name string) []*redis.Cmd {
-		src, dst := c.src.pipeline(ctx, forEach(keys, name)), c.dst.pipeline(ctx, forEach(keys, name))
-		for i, k := range keys {
-			if k.err = cmp.Or(src[i].Err(), dst[i].Err()); k.err == nil && src[i].Val() != dst[i].Val() {
+	c.measureStrings(ctx, keys)
+	for i, r := range c.dst.pipeline(ctx, forEach(keys, "strlen")) {
+		k := keys[i]
+		size, err := r.Int64()
+		k.err = cmp.Or(k.err, err)
+		if k.err == nil && size != k.size && !(k.bitmap && size == k.size+1) {
+			k.err = errDiffers
+		}
+	}
+	for _, piece := range splitBySize(slices.DeleteFunc(keys, func(k *key) bool { return k.err != nil }), (*key).bytes) {
+		src := c.src.pipeline(ctx, forEach(piece, "get"))
+		dst := c.dst.pipeline(ctx, forEach(piece, "get"))
+		for i, k := range piece {
+			k.err = cmp.Or(src[i].Err(), dst[i].Err())
+			if k.err == nil && src[i].Val() != dst[i].Val() {
 				k.err = errDiffers
 			}
 		}
-		return src
-	}
-	for i, r := range each(keys, "strlen") {
-		keys[i].size, _ = r.Int64()
-	}
-	for _, piece := range splitBySize(slices.DeleteFunc(keys, func(k *key) bool { return k.err != nil }), (*key).bytes) {
-		each(piece, "get")
 	}
 }
 

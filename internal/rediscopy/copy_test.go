@@ -91,7 +91,7 @@ func TestFortySitesAgainstRedis(t *testing.T) {
 	if r, skips, err := importAll(t.Context(), from, to); err != nil || r.Copied != 40 {
 		t.Fatal(r, skips, err)
 	}
-	if r, err := Export(t.Context(), quietOptions(back, to), false); err != nil || r.Copied != 40 {
+	if r, err := Export(t.Context(), quietOptions(back, to)); err != nil || r.Copied != 40 {
 		t.Fatal(r, err)
 	}
 	for db := range 40 {
@@ -166,6 +166,7 @@ func TestCommandAgainstRedis(t *testing.T) {
 
 func testCommand(t *testing.T, redirect bool) {
 	node, to := startShardkv(t, redirect)
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	cli := func(status int, want string, args ...string) {
 		t.Helper()
 		stdout, stderr, got := node.CLI(bound, args...)
@@ -191,7 +192,14 @@ func testCommand(t *testing.T, redirect bool) {
 	run(t, src, "acl setuser blind on >sesame ~* +@all -info")
 	cli(1, "+info", "import", "redis://blind:sesame@"+from.Addr)
 	file := save(t, src)
-	cli(0, "2,502 copied, 0 skipped", "import", file)
+	run(t, dial(t, to, 0), "set k1 live")
+	cli(1, "give --replace", "import", plain)
+	cli(1, "give --replace", "import", file)
+	wantValues(t, dial(t, to, 0), 1, "live")
+	cli(2, "--follow refuses --replace", "import", "--follow", "--replace", plain)
+	cli(2, "--exclude: want a pattern", "import", "--exclude", "", plain)
+	cli(0, "9 copied", "import", "--replace", "--match", "k[1,2]", "--match", "k1?", "--exclude", "k1[0-2]", plain)
+	cli(0, "2,502 copied, 0 skipped", "import", "--replace", file)
 	cli(0, "2,502 compared, 0 different", "import", "--check", file)
 	cli(0, `{"copied":0,"skipped":0,"vanished":0,"warnings":["the file has no keys in database 3`, "import", file, "--db", "3", "-o", "json")
 	cli(1, "no such file", "import", "dump.rdb")
@@ -217,9 +225,9 @@ func testCommand(t *testing.T, redirect bool) {
 	run(t, src, "get k7")
 
 	run(t, src, "flushall", "setrange \x1b\xff 67108864 x")
-	cli(1, `skipped "\x1b\xff" in database 0: its value has 67108865 bytes`, "import", plain)
+	cli(1, `skipped "\x1b\xff" in database 0: its value has 67108865 bytes`, "import", "--replace", plain)
 	t.Setenv("SHARDKV_SOURCE_PASSWORD", "sesame")
-	cli(1, `"key_base64":"G/8="`, "import", "redis://"+from.Addr, "-o", "json")
+	cli(1, `"key_base64":"G/8="`, "import", "--replace", "redis://"+from.Addr, "-o", "json")
 }
 
 func TestExpiryHidesNoOtherDifferenceAgainstRedis(t *testing.T) {

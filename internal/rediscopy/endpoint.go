@@ -22,6 +22,8 @@ type Endpoint struct {
 	User, Password string
 	TLS            *tls.Config   // nil for plain text
 	Timeout        time.Duration // for a reply; 0 means defaultTimeout
+
+	clientName string // optional, for CLIENT SETNAME
 }
 
 const allDatabases = -1
@@ -60,6 +62,8 @@ func ParseURL(text string) (URL, error) {
 	}
 	return s, nil
 }
+
+func (s URL) covers(db int) bool { return s.db == allDatabases || s.db == db }
 
 // Name tells apart sources, without their credentials.
 func (s URL) Name() string { return fmt.Sprint(s.Addr, "/", s.db) }

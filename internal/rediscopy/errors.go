@@ -52,6 +52,12 @@ func (s *server) wrap(err error) error {
 	return &serverError{s, err}
 }
 
+// raised reports whether err comes from this server.
+func (s *server) raised(err error) bool {
+	e, ok := errors.AsType[*serverError](err)
+	return ok && e.server == s
+}
+
 func (e *serverError) Unwrap() error { return e.cause }
 
 func (e *serverError) Error() string {

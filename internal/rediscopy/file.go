@@ -3,6 +3,8 @@ package rediscopy
 import (
 	"context"
 	"fmt"
+	"hash"
+	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -42,6 +44,8 @@ type fileLink struct {
 	incomplete []string // warnings of files that may lack later writes
 
 	keys         int64
+	databases    map[int]bool // that have such keys
+	names        hash.Hash32  // of those keys, to recognize the files when an import resumes
 	libraries    libraries
 	libraryBytes int
 	oversized    []string // libraries
@@ -54,7 +58,10 @@ func connectFile(ctx context.Context, source Files, o Options) (*fileLink, error
 	if err != nil {
 		return nil, err
 	}
-	l := &fileLink{link: &link{Options: o, dst: dst, copiers: map[int]copier{}}, source: source, libraries: libraries{}}
+	l := &fileLink{
+		link:   &link{Options: o, dst: dst, copiers: map[int]copier{}, writes: newWritePoller(dst)},
+		source: source, databases: map[int]bool{}, names: crc32.NewIEEE(), libraries: libraries{},
+	}
 	for _, path := range source.Paths {
 		if err := l.add(ctx, path); err != nil {
 			l.close()
@@ -103,13 +110,15 @@ func (l *fileLink) verify(ctx context.Context, handle *os.File) (*rdb.File, erro
 			l.addLibrary(k)
 		} else if l.wants(k) {
 			l.keys++
+			l.databases[k.DB] = true
+			fmt.Fprintln(l.names, k.DB, k.Name)
 		}
 		return ctx.Err()
 	})
 }
 
 func (l *fileLink) wants(k *rdb.Key) bool {
-	return !k.Library && (l.source.DB < 0 || l.source.DB == k.DB)
+	return !k.Library && l.Redis.covers(k.DB) && l.Filter.Keeps([]byte(k.Name))
 }
 
 var libraryName = regexp.MustCompile(`(?i)^#!.*?\bname=["']?(\w*)`)
@@ -170,11 +179,17 @@ func isOver(expiry int64) bool { return expiry != 0 && expiry <= time.Now().Unix
 
 // Import is like that from a server. It checks all files before it stores anything.
 func (source Files) Import(ctx context.Context, o Options) (r Result, err error) {
+	owner := importOwnership(&o)
 	l, err := connectFile(ctx, source, o)
 	if err != nil {
 		return r, err
 	}
 	defer l.close()
+	// Files with other keys are another source, since the earlier ones would leave keys behind.
+	version := positions{strings.Join(source.Paths, " "): {Process: fmt.Sprint(l.keys, l.names.Sum32())}}
+	if _, err := l.beginImport(ctx, owner, version, func(db int) (bool, error) { return l.databases[db], nil }); err != nil {
+		return r, err
+	}
 	w := window{link: l.link, result: &r, estimate: l.keys}
 	for i := 0; i < len(l.files) && err == nil; i++ {
 		err = l.eachKey(ctx, l.files[i:i+1], func(k *key) error { return w.add(ctx, k.stored.DB, k) })
@@ -182,7 +197,7 @@ func (source Files) Import(ctx context.Context, o Options) (r Result, err error)
 			err = w.flush(ctx) // so that a later file's key replaces this one's
 		}
 	}
-	var functions libraryCopy
+	functions := libraryCopy{keep: !o.Replace}
 	if err == nil {
 		err = functions.store(ctx, l.link, l.libraries)
 	}
@@ -190,11 +205,12 @@ func (source Files) Import(ctx context.Context, o Options) (r Result, err error)
 		return r, fmt.Errorf("%w; the import is incomplete: run it again", err)
 	}
 	r.Warnings = append(l.incomplete, l.warnUnsetTimes()...)
-	if l.keys == 0 && source.DB >= 0 {
+	if l.keys == 0 && source.DB >= 0 && o.Filter.IsZero() {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the file has no keys in database %d: leave out --db to import all databases", source.DB))
 	}
 	r.Warnings = append(r.Warnings, l.warnClusterMode()...)
 	functions.count(&r)
 	r.SkippedLibraries += l.reportOversized()
+	l.endImport(ctx, owner, &r)
 	return r, nil
 }

@@ -30,6 +30,7 @@ func noting(to Endpoint) (Options, map[string]string) {
 func importFile(t *testing.T, path string, to Endpoint) (Result, map[string]string) {
 	t.Helper()
 	o, reasons := noting(to)
+	o.Replace = true
 	r, err := Files{Paths: []string{path}, DB: allDatabases}.Import(t.Context(), o)
 	check(t, err)
 	return r, reasons
@@ -95,7 +96,7 @@ func testRandomKeys(t *testing.T, p program, to Endpoint) {
 	run(t, dst, "flushall")
 	run(t, src, "xadd ambiguous 1-1 f "+largest[:16378]+" g v") // releases encode this size differently
 	dumpAndRestore(t, src, dst, "ambiguous")
-	_, err := Export(t.Context(), quietOptions(other, to), true)
+	_, err := Export(t.Context(), replacing(quietOptions(other, to)))
 	check(t, err)
 	wantEqual(t, dst, back, "ambiguous")
 	run(t, src, "del ambiguous")
@@ -133,7 +134,7 @@ func TestFieldTimesAgainstRedis(t *testing.T) {
 	run(t, dst, "hexpire small 500 fields 1 2")
 	for _, p := range []program{redis8Server, valkeyServer, redisServer} {
 		out := p.start(t)
-		r, err := Export(t.Context(), quietOptions(out, to), false)
+		r, err := Export(t.Context(), quietOptions(out, to))
 		if err != nil || r.Copied != 2 || slices.Contains(r.Warnings, warnFieldTTLs) != (p == redisServer) {
 			t.Error(p, r, err)
 		}

@@ -19,14 +19,11 @@ const (
 	maxSkipped  = 100_000 // further ones count even if they are mended
 )
 
-const warnOtherWriter = "another client has written to shardkv meanwhile, so the copy may differ: see `import --check`"
-
 var errBehind = errors.New("the source still takes writes, so the copy has not caught up: run the same command again, and stop the writers before you interrupt it")
 
 // FollowOptions adds to Options what Follow needs. All of it is required.
 type FollowOptions struct {
 	Options
-	StateFile string // names the source and the cluster; see ownership
 	// Lag is called after each round: the copy has the changes older than lag, except
 	// in the keys that changed too fast to be read.
 	Lag      func(lag time.Duration, unread int)
@@ -42,25 +39,35 @@ type dbKey struct {
 // follower is what outlasts a session.
 type follower struct {
 	FollowOptions
-	stop    context.Context
-	result  Result
-	owner   ownership
-	started bool // a session has begun to scan
-	empty   bool // the destination had no keys, and nothing has been copied
+	stop   context.Context
+	result Result
+	owner  *ownership
+	empty  bool // the destination had no keys, and nothing has been copied
 
 	functions libraryCopy
 }
 
 // Follow makes the cluster's databases a copy of those of Redis, and keeps them so until
-// ctx ends. Then it copies what is left, and returns an error unless it has caught up.
+// ctx ends. Then it copies what is left, and returns an error unless it has caught up. It ends
+// earlier if the source may have lost data, or if another client writes to the copy.
 func Follow(ctx context.Context, o FollowOptions) (Result, error) {
-	f := &follower{FollowOptions: o, stop: ctx, owner: ownership{file: o.StateFile, warn: o.Warn}}
+	owner := loadOwnership(&o.Options)
+	owner.warn = o.Warn
+	f := &follower{FollowOptions: o, stop: ctx, owner: owner, functions: libraryCopy{keep: true}}
 	defer context.AfterFunc(ctx, o.Stopping)()
 	ctx = context.WithoutCancel(ctx)
 	var warned string
 	for failures := 0; ; {
 		scanned, err := f.runSession(ctx)
-		if err == nil || !f.started || errors.Is(err, errBehind) || errors.Is(err, errNotEmpty) {
+		if lost, ok := errors.AsType[sourceLost](err); ok {
+			return f.result, fmt.Errorf("%w: --follow has stopped and kept the copy; compare them with `import --check`, and empty shardkv's databases to follow again", lost)
+		}
+		switch {
+		case errors.Is(err, errNotEmpty):
+			return f.result, fmt.Errorf("%w: --follow would delete or replace them, so empty the databases first", err)
+		case errors.Is(err, errOtherWriter):
+			return f.result, fmt.Errorf("%w: --follow has stopped, since it would overwrite or delete its keys; see `import --check`", err)
+		case err == nil, !owner.running, errors.Is(err, errBehind):
 			return f.result, err
 		}
 		if f.stop.Err() != nil {
@@ -70,7 +77,7 @@ func Follow(ctx context.Context, o FollowOptions) (Result, error) {
 		}
 		if scanned || err.Error() != warned {
 			warned = err.Error()
-			f.Warn(warned + "; changes may have been missed, so all keys are compared again")
+			f.Warn(warned + "; changes may have been missed, so all keys are compared again if the source still has its data")
 		}
 		time.Sleep(rescanPause)
 	}
@@ -83,34 +90,38 @@ func (f *follower) runSession(ctx context.Context) (scanned bool, err error) {
 		return false, err
 	}
 	defer l.close()
+	first := !f.owner.running
+	if err := l.checkClocks(); first && err != nil {
+		return false, err
+	}
 	s := &session{follower: f, link: l, databases: map[int]bool{}, streams: map[dbKey]bool{}, skipped: map[uint64]bool{}}
 	if s.last, err = l.redis.survey(ctx); err != nil {
 		return false, err
 	}
-	if s.tracker, err = track(ctx, l.src, s.last); err != nil {
+	if s.tracker, err = track(ctx, l.src, s.last, f.Filter); err != nil {
 		return false, err
 	}
 	defer s.tracker.close()
-	if f.empty, err = f.owner.claim(ctx, l, f.started); err != nil {
+	resumed, err := f.owner.claim(ctx, l, s.last.positions(), func(int) (bool, error) { return true, nil })
+	if err != nil {
 		return false, err
 	}
-	f.started = true
-	f.functions.beforeWrite = func() { f.owner.beginWrite(ctx, l) }
+	f.empty = !resumed
+	if first { // The setting must be made before the clients move in.
+		for _, line := range l.warnNotifications(ctx) {
+			f.Warn(line)
+		}
+	}
 	if err := s.scan(ctx); err != nil {
 		return false, err
 	}
-	if err = s.followUntilStop(ctx); err == nil || errors.Is(err, errBehind) {
-		f.owner.endWrites(ctx, l)
-	}
-	if err != nil {
+	if err := s.followUntilStop(ctx); err != nil {
 		return true, err
-	}
-	if f.owner.Flushed {
-		return true, errCopyFlushed
 	}
 	f.result.Skipped, f.result.Warnings = int64(len(s.skipped))+s.moreSkipped, l.warnings(s.last)
 	f.result.Warnings = append(f.result.Warnings, l.warnClusterMode()...)
-	if f.owner.Written && !l.sharesCluster() {
+	f.result.Warnings = append(f.result.Warnings, l.warnNotifications(ctx)...)
+	if f.owner.Written {
 		f.result.Warnings = append(f.result.Warnings, warnOtherWriter)
 	}
 	f.functions.count(&f.result)
@@ -128,11 +139,7 @@ func (s *session) followUntilStop(ctx context.Context) error {
 		if err := s.round(ctx); err != nil {
 			return err
 		}
-		lag := time.Since(begun)
-		if !s.owner.Idle && begun.Sub(s.owner.lastWrite) >= quietTime {
-			s.owner.endWrites(ctx, s.link)
-		}
-		s.Lag(lag, s.unread)
+		s.Lag(time.Since(begun), s.unread)
 		switch {
 		case s.changes > 0 && !stopped.IsZero():
 			if busyRounds++; busyRounds >= stopRounds && begun.Sub(stopped) > stopTimeout {

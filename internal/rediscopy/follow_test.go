@@ -19,7 +19,7 @@ import (
 func differences(t *testing.T, from, to Endpoint) map[string]string {
 	t.Helper()
 	found := map[string]string{}
-	r, err := Check(t.Context(), Options{URL{from, allDatabases}, to, func(_, _ int64) {}, func(p Problem) { found[fmt.Sprint(p.DB, "/", p.Key)] = p.Reason }, false})
+	r, err := Check(t.Context(), Options{Redis: URL{from, allDatabases}, Shardkv: to, Progress: func(_, _ int64) {}, Report: func(p Problem) { found[fmt.Sprint(p.DB, "/", p.Key)] = p.Reason }})
 	if err != nil || r.Different != int64(len(found)) {
 		t.Fatal(r, found, err)
 	}
@@ -76,14 +76,22 @@ type following struct {
 }
 
 func startFollow(t *testing.T, from URL, to Endpoint, state string) *following {
+	o := quietOptions(from.Endpoint, to)
+	o.Redis = from
+	o.StateFile = state
+	return startFollowing(t, o)
+}
+
+func startFollowing(t *testing.T, o Options) *following {
 	f := &following{t: t, rounds: make(chan struct{}), done: make(chan struct{})}
+	o.Report = func(p Problem) { f.skipped = append(f.skipped, p.Key) }
 	ctx, cancel := context.WithCancel(t.Context())
 	var r Result
 	var err error
 	go func() {
 		defer close(f.done)
 		r, err = Follow(ctx, FollowOptions{
-			Options{from, to, func(_, _ int64) {}, func(p Problem) { f.skipped = append(f.skipped, p.Key) }, false}, state,
+			o,
 			func(time.Duration, int) {
 				select {
 				case f.rounds <- struct{}{}:
@@ -115,6 +123,18 @@ func (f *following) awaitRound() {
 			f.t.Fatal("no round has ended")
 		}
 	}
+}
+
+// awaitEnd waits until it ends by itself.
+func (f *following) awaitEnd() error {
+	f.t.Helper()
+	select {
+	case <-f.done:
+	case <-time.After(bound):
+		f.t.Fatal("it goes on")
+	}
+	_, err := f.stop()
+	return err
 }
 
 func (f *following) finish() Result {
@@ -172,10 +192,8 @@ func testFollow(t *testing.T, p program) {
 		f.awaitRound()
 		wantNoDifference(t, from, to)
 	}
-	run(t, src, "setrange big 67108864 x", "set unseen v")
-	p.restart(t, from, user...)
+	run(t, src, "setrange big 67108864 x", "client kill type pubsub", "set unseen v")
 	f.awaitRound()
-	src = dialNode(t, from)
 	run(t, src, "xack stream busy 5-1", "sadd set last")
 	if r := f.finish(); r.Skipped != 1 || !slices.Contains(f.skipped, "big") || len(f.warnings) < 4 || run(t, dial(t, to, 0), "exists big") != int64(0) {
 		t.Fatal(r, f.skipped, f.warnings)
@@ -191,7 +209,7 @@ func testFollow(t *testing.T, p program) {
 	wantError(t, err, "no record")
 	run(t, dial(t, to, 0), "set own v")
 	_, err = startFollow(t, all, to, state).stop()
-	wantError(t, err, "other writes")
+	wantError(t, err, "another client has written")
 	run(t, dial(t, to, 0), "get own")
 
 	// Neither expiry nor writes to another database keep it from catching up.
@@ -316,7 +334,7 @@ func testExport(t *testing.T, redirect bool, p program, env ...string) {
 	}
 	export := func(replace bool, midway func()) (Result, error) {
 		once := sync.OnceFunc(midway)
-		return Export(t.Context(), Options{URL{to, allDatabases}, from, func(_, _ int64) { once() }, func(p Problem) { t.Error(p) }, false}, replace)
+		return Export(t.Context(), Options{Redis: URL{to, allDatabases}, Shardkv: from, Progress: func(_, _ int64) { once() }, Report: func(p Problem) { t.Error(p) }, Replace: replace})
 	}
 	if r, err := export(false, func() {}); err != nil || r.Copied != int64(len(names)+1) || len(r.Warnings) > 0 {
 		t.Fatal(r, err)

@@ -103,11 +103,10 @@ func (s *server) libraries(ctx context.Context) (libraries, error) {
 
 // libraryCopy copies libraries, once or again and again.
 type libraryCopy struct {
-	beforeWrite func()            // optional
-	keep        bool              // no library of the destination is replaced
-	source      libraries         // as of the last run
-	refused     map[string]string // the reasons of the last run, by name
-	hidden      hiddenLibraries   // empty if the source listed them in the last run
+	keep    bool              // only what an earlier run has copied is replaced or deleted
+	source  libraries         // as of the last run
+	refused map[string]string // the reasons of the last run, by name
+	hidden  hiddenLibraries   // empty if the source listed them in the last run
 }
 
 // run makes the destination have the source's libraries. It deletes only those that an
@@ -146,26 +145,26 @@ func (c *libraryCopy) update(ctx context.Context, node client, source libraries,
 	if err != nil && !errors.As(err, new(hiddenLibraries)) {
 		return err
 	}
-	load := command{"load", "replace"}
-	if c.keep { // the destination may have hidden a library of the same name
-		load = command{"load"}
-	}
+	mayReplace := func(name string) bool { return !c.keep || present[name] != "" && present[name] == c.source[name] }
 	var commands []command
 	var names []string
 	for name := range c.source {
-		if source[name] == "" && present[name] != "" {
+		if source[name] == "" && present[name] != "" && mayReplace(name) {
 			names, commands = append(names, name), append(commands, command{"delete", name})
 		}
 	}
 	for name, code := range source {
-		if c.keep && present[name] != "" && present[name] != code {
-			reasons[name] = "the destination has another library of that name: give --replace"
-		} else if present[name] != code {
-			names, commands = append(names, name), append(commands, append(slices.Clone(load), code))
+		switch {
+		case present[name] == code:
+		case mayReplace(name):
+			names = append(names, name)
+			commands = append(commands, command{"load", "replace", code})
+		case present[name] != "":
+			reasons[name] = "the destination has another library of that name: delete it there, or copy with --replace"
+		default: // The destination may have hidden a library of the same name, and then refuses this.
+			names = append(names, name)
+			commands = append(commands, command{"load", code})
 		}
-	}
-	if len(commands) > 0 && c.beforeWrite != nil {
-		c.beforeWrite()
 	}
 	// A function that has moved is refused until its former library is replaced, so a refusal
 	// counts only on the second pass.

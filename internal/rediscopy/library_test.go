@@ -27,7 +27,7 @@ func TestLibrariesAgainstRedis(t *testing.T) {
 	}
 	var problems []Problem
 	options := func(redis Endpoint) Options {
-		return Options{URL{redis, allDatabases}, to, func(_, _ int64) {}, func(p Problem) { problems = append(problems, p) }, false}
+		return Options{Redis: URL{redis, allDatabases}, Shardkv: to, Progress: func(_, _ int64) {}, Report: func(p Problem) { problems = append(problems, p) }}
 	}
 
 	loadLibrary(t, src, "a", "f")
@@ -36,7 +36,11 @@ func TestLibrariesAgainstRedis(t *testing.T) {
 	if r, err := Check(t.Context(), options(from)); err != nil || r.DifferentLibraries != 2 {
 		t.Fatal(r, problems, err)
 	}
-	if r, err := Import(t.Context(), options(from)); err != nil || r.Libraries != 2 || r.SkippedLibraries != 0 {
+	if r, err := Import(t.Context(), options(from)); err != nil || r.SkippedLibraries != 2 {
+		t.Fatal(r, problems, err)
+	}
+	wantCall(dst, "f", "b")
+	if r, err := Import(t.Context(), replacing(options(from))); err != nil || r.Libraries != 2 || r.SkippedLibraries != 0 {
 		t.Fatal(r, problems, err)
 	}
 	wantCall(dst, "f", "a")
@@ -54,7 +58,9 @@ func TestLibrariesAgainstRedis(t *testing.T) {
 	nodes := redisServer.startCluster(t, nil, nil)
 	loadLibrary(t, nodes[1], "a", "own")
 	for replace, skipped := range []int{1, 0} {
-		if r, err := Export(t.Context(), options(nodes[0].server.Endpoint), replace == 1); err != nil || r.SkippedLibraries != skipped {
+		o := options(nodes[0].server.Endpoint)
+		o.Replace = replace == 1
+		if r, err := Export(t.Context(), o); err != nil || r.SkippedLibraries != skipped {
 			t.Fatal(r, problems, err)
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 
+	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 	"shardkv/internal/rdb"
 )
@@ -17,6 +19,10 @@ type Options struct {
 	Shardkv  Endpoint
 	Progress func(done, estimate int64)
 	Report   func(Problem)
+
+	Filter    glob.Filter // The keys that it leaves out are neither written, deleted nor compared.
+	Replace   bool        // Import and Export accept a destination with keys.
+	StateFile string      // names the source, the cluster and the kind of copy; see ownership
 
 	ModeUnstated bool // nobody has chosen whether shardkv answers CLUSTER
 }
@@ -35,6 +41,7 @@ type link struct {
 	redis    client      // to whichever of them is not shardkv, for surveys
 	files    []*rdb.File // in the place of src and redis
 	copiers  map[int]copier
+	writes   *writePoller // of shardkv
 }
 
 // connect makes Redis the source, unless export is set.
@@ -58,7 +65,7 @@ func connect(ctx context.Context, o Options, export bool) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{Options: o, src: r, dst: s, redis: r.open(0, noLimit), copiers: map[int]copier{}}
+	l := &link{Options: o, src: r, dst: s, redis: r.open(0, noLimit), copiers: map[int]copier{}, writes: newWritePoller(s)}
 	if export {
 		l.src, l.dst = s, r
 	}
@@ -75,6 +82,7 @@ func inspectShardkv(ctx context.Context, role string, e Endpoint) (*server, erro
 
 func (l *link) close() {
 	closeAll(l.redis)
+	l.writes.close()
 	for _, c := range l.copiers {
 		c.close()
 	}
@@ -106,25 +114,79 @@ func (l *link) resurvey(ctx context.Context, before survey) (now survey, err err
 // returns twice is never written by two goroutines.
 type visitor func(c copier, names []string) error
 
+// errFound ends a scan at its first key.
+var errFound = errors.New("a key was found")
+
+// pagesOf passes the keys that the filter keeps from the pages of one database to visit.
+func (l *link) pagesOf(ctx context.Context, db int, visit visitor) func(names []string) error {
+	return func(names []string) error {
+		names = slices.DeleteFunc(names, func(name string) bool { return !l.Filter.Keeps([]byte(name)) })
+		if len(names) == 0 {
+			return nil
+		}
+		return visit(l.copier(ctx, db), names)
+	}
+}
+
 // scanRedis visits the keys of one type, or of all if kind is empty.
 func (l *link) scanRedis(ctx context.Context, nodes survey, kind string, visit visitor) error {
 	for _, db := range nodes.databases(l.Redis.db) {
-		for addr := range nodes {
-			node := l.redis.server.openNode(addr, db, noLimit)
-			err := node.scan(ctx, kind, func(names []string) error { return visit(l.copier(ctx, db), names) })
-			if node.Close(); err != nil {
-				return err
-			}
+		if err := nodes.scan(ctx, db, kind, l.pagesOf(ctx, db, visit)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
+// scan calls fn with the pages of one database on each node.
+func (s survey) scan(ctx context.Context, db int, kind string, fn func(names []string) error) error {
+	for addr, p := range s {
+		node := p.server.openNode(addr, db, noLimit)
+		err := node.scan(ctx, kind, fn)
+		if node.Close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sourceHas reports whether a database of Redis has a key that the filter keeps.
+func (l *link) sourceHas(ctx context.Context, nodes survey, db int) (bool, error) {
+	if !slices.Contains(nodes.databases(l.Redis.db), db) {
+		return false, nil
+	}
+	err := nodes.scan(ctx, db, "", l.pagesOf(ctx, db, func(copier, []string) error { return errFound }))
+	if errors.Is(err, errFound) {
+		return true, nil
+	}
+	return false, err
+}
+
 // scanShardkv asks one node, whose SCAN covers the whole cluster.
 func (l *link) scanShardkv(ctx context.Context, s *server, visit visitor) error {
+	return l.eachDatabase(ctx, s, func(node client, db int) error { return node.scan(ctx, "", l.pagesOf(ctx, db, visit)) })
+}
+
+// exampleKeys returns one key for each database of the destination that has any, whatever the filter says.
+func (l *link) exampleKeys(ctx context.Context) (map[int]string, error) {
+	examples := map[int]string{}
+	return examples, l.eachDatabase(ctx, l.dst, func(node client, db int) error {
+		err := node.scan(ctx, "", func(names []string) error {
+			examples[db] = names[0]
+			return errFound
+		})
+		if errors.Is(err, errFound) {
+			return nil
+		}
+		return err
+	})
+}
+
+// eachDatabase calls fn for the chosen databases of shardkv.
+func (l *link) eachDatabase(ctx context.Context, s *server, fn func(node client, db int) error) error {
 	absent := false // If one of the high databases is, so are the others.
 	for db := range kv.Databases {
-		if l.Redis.db != allDatabases && l.Redis.db != db {
+		if !l.Redis.covers(db) {
 			continue
 		}
 		if db > kv.LowDatabases && absent && s.keys(db) == 0 {
@@ -135,7 +197,7 @@ func (l *link) scanShardkv(ctx context.Context, s *server, visit visitor) error 
 		absent = db > 0 && hasCode(err, "ERR") && refused(err) // at an older cluster version, or with client.redirect
 		switch {
 		case !absent:
-			err = node.scan(ctx, "", func(names []string) error { return visit(l.copier(ctx, db), names) })
+			err = fn(node, db)
 		case s == l.src && s.keys(db) > 0:
 			err = fmt.Errorf("%w, but database %d has keys: give --addr a node without client.redirect", err, db)
 		default:

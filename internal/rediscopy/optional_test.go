@@ -80,7 +80,12 @@ func readRequest(r *bufio.Reader) (args []string) {
 }
 
 func quietOptions(redis, shardkv Endpoint) Options {
-	return Options{URL{redis, allDatabases}, shardkv, func(_, _ int64) {}, func(Problem) {}, false}
+	return Options{Redis: URL{redis, allDatabases}, Shardkv: shardkv, Progress: func(_, _ int64) {}, Report: func(Problem) {}}
+}
+
+func replacing(o Options) Options {
+	o.Replace = true
+	return o
 }
 
 func TestOptionalCommandsMayBeRefusedAgainstRedis(t *testing.T) {
@@ -101,11 +106,11 @@ func TestOptionalCommandsMayBeRefusedAgainstRedis(t *testing.T) {
 		run(t, dst, "flushall")
 		r, err := startFollow(t, o.Redis, to, filepath.Join(t.TempDir(), "state")).stop()
 		want("follow", r.Copied, r.Warnings, err)
-		r, err = Import(t.Context(), o)
+		r, err = Import(t.Context(), replacing(o))
 		want("import", r.Copied, r.Warnings, err)
 		c, err := Check(t.Context(), o)
 		want("check", c.Compared-c.Different, c.Warnings, err)
-		r, err = Export(t.Context(), o, true)
+		r, err = Export(t.Context(), replacing(o))
 		if err != nil || r.Copied != 2 {
 			t.Errorf("export with %s: %v, %v", reply, r, err)
 		}
@@ -115,7 +120,7 @@ func TestOptionalCommandsMayBeRefusedAgainstRedis(t *testing.T) {
 	run(t, src, "flushall")
 	loadLibrary(t, dst, "a", "other")
 	loadLibrary(t, dst, "b", "g")
-	r, err := Export(t.Context(), quietOptions(startProxy(t, from, "-DISABLED", "function list"), to), false)
+	r, err := Export(t.Context(), quietOptions(startProxy(t, from, "-DISABLED", "function list"), to))
 	if err != nil || r.Libraries != 1 || r.SkippedLibraries != 1 {
 		t.Error(r, err)
 	}
@@ -154,7 +159,7 @@ func TestExportWarnsOfHiddenFieldTimesAgainstRedis(t *testing.T) {
 	from, to := startRedis(t), startRedis(t)
 	run(t, dial(t, from, 0), "hset h f v")
 	for reply, want := range map[string]bool{"-NOPERM no": true, "-ERR unknown command": false} {
-		r, err := Export(t.Context(), quietOptions(to, startProxy(t, from, reply, "dump", "hpexpiretime")), true)
+		r, err := Export(t.Context(), replacing(quietOptions(to, startProxy(t, from, reply, "dump", "hpexpiretime"))))
 		if err != nil || slices.Contains(r.Warnings, warnHiddenFieldTTLs) != want {
 			t.Errorf("%s: %v, %v", reply, r, err)
 		}

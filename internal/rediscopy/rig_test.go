@@ -69,9 +69,19 @@ func (p program) startAt(t *testing.T, port, dir string, args ...string) Endpoin
 
 // restart saves the server's data, stops it and starts it again.
 func (p program) restart(t *testing.T, e Endpoint, args ...string) {
-	c := dialNode(t, e)
-	dir := run(t, c, "config get dir").([]any)[1].(string)
-	c.do(t.Context(), "shutdown", "save")
+	run(t, dialNode(t, e), "save")
+	p.crash(t, e, args...)
+}
+
+// crash starts the server again from its last dump, if it has one.
+func (p program) crash(t *testing.T, e Endpoint, args ...string) {
+	dir := run(t, dialNode(t, e), "config get dir").([]any)[1].(string)
+	p.startAt(t, shutDown(t, e), dir, args...)
+}
+
+// shutDown saves nothing, and returns once the port is free.
+func shutDown(t *testing.T, e Endpoint) (port string) {
+	dialNode(t, e).do(t.Context(), "shutdown", "nosave")
 	check(t, harness.Await(bound, func(context.Context) error {
 		l, err := net.Listen("tcp", e.Addr)
 		if err == nil {
@@ -79,7 +89,7 @@ func (p program) restart(t *testing.T, e Endpoint, args ...string) {
 		}
 		return err
 	}))
-	p.startAt(t, strings.TrimPrefix(e.Addr, "127.0.0.1:"), dir, args...)
+	return strings.TrimPrefix(e.Addr, "127.0.0.1:")
 }
 
 // startCluster starts a node for each list of arguments. The first two share the slots.
@@ -173,7 +183,7 @@ func numbered(n int, format string) (lines []string) {
 }
 
 func importAll(ctx context.Context, from, to Endpoint) (r Result, skips []Problem, err error) {
-	r, err = Import(ctx, Options{URL{from, allDatabases}, to, func(_, _ int64) {}, func(s Problem) { skips = append(skips, s) }, false})
+	r, err = Import(ctx, Options{Redis: URL{from, allDatabases}, Shardkv: to, Progress: func(_, _ int64) {}, Report: func(s Problem) { skips = append(skips, s) }, Replace: true})
 	return r, skips, err
 }
 

@@ -31,6 +31,8 @@ type server struct {
 	Endpoint
 	role      string
 	info      fields
+	clock     clock
+	databases int               // of a Kvrocks, whose INFO and SELECT do not tell; else 0
 	hostnames map[string]string // of a cluster's nodes, by address
 	runIDs    sync.Map          // of the processes that were reached, by address
 
@@ -45,11 +47,16 @@ func inspect(ctx context.Context, role string, e Endpoint) (*server, error) {
 	s := &server{Endpoint: e, role: role}
 	c := s.openNode(e.Addr, 0, noLimit)
 	defer c.Close()
+	asked := time.Now()
 	text, err := c.do(ctx, "info").Text()
 	if hasCode(err, "NOPERM") || hasCode(err, "ERR unknown command") && strings.Contains(strings.ToLower(err.Error()), "info") {
 		return nil, fmt.Errorf("%w; %w", err, errNoInfo)
 	}
 	s.info = splitFields(text, "\r\n", ":")
+	s.clock = readClock(s.info, asked)
+	if s.info["kvrocks_version"] != "" {
+		s.databases = s.kvrocksDatabases(ctx)
+	}
 	if s.isCluster() && e.TLS != nil {
 		err = s.readHostnames(ctx, c)
 	}
@@ -114,7 +121,7 @@ func (s *server) options(addr string, limit int) *redis.UniversalOptions {
 		return conn, err
 	}
 	return &redis.UniversalOptions{
-		Addrs: []string{addr}, Username: s.User, Password: s.Password, Dialer: dial,
+		Addrs: []string{addr}, Username: s.User, Password: s.Password, ClientName: s.clientName, Dialer: dial,
 		Protocol: 2, DisableIdentity: true, MaxRetries: -1, PoolSize: parallelKeys + writers,
 		ReadTimeout: cmp.Or(s.Timeout, defaultTimeout),
 	}

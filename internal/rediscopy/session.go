@@ -39,30 +39,49 @@ type session struct {
 	moreSkipped int64
 
 	librariesCopied bool // and unchanged since
+	groupsChanged   bool // perhaps, since consumer groups were last compared
 
 	changes, unread int // keys in the latest round
 }
 
-// resurvey reports whether consumer groups may have changed.
-func (s *session) resurvey(ctx context.Context) (groups bool, err error) {
+// verify returns an error unless the source still has its data, and the copy is still this command's.
+func (s *session) verify(ctx context.Context) error {
+	if err := s.resurvey(ctx); err != nil {
+		return err
+	}
+	s.owner.watch(ctx, s.link)
+	switch {
+	case s.owner.Flushed:
+		return errCopyFlushed
+	case s.owner.Written && s.Filter.IsZero(): // Others may write the keys that a filter leaves out.
+		return errOtherWriter
+	}
+	return nil
+}
+
+// resurvey also notes what may have changed without an invalidation.
+func (s *session) resurvey(ctx context.Context) error {
 	now, err := s.link.resurvey(ctx, s.last)
+	if err == nil {
+		err = s.owner.advance(now.positions())
+	}
 	if err != nil {
-		return false, err
+		return err
 	}
 	for _, db := range now.databases(s.Redis.db) {
 		s.databases[db] = true
 	}
 	for addr, p := range now {
-		groups = groups || slices.ContainsFunc(p.commandsSince(s.last[addr]), mayChangeGroups) || p.calls("info") == 0 // no statistics
+		s.groupsChanged = s.groupsChanged || slices.ContainsFunc(p.commandsSince(s.last[addr]), mayChangeGroups) || p.calls("info") == 0 // no statistics
 		s.librariesCopied = s.librariesCopied && !p.ran(s.last[addr], libraryCommands...) && p.calls("info") > 0
 	}
 	s.last = now
-	return groups, nil
+	return nil
 }
 
 // scan goes through the keys of both sides.
 func (s *session) scan(ctx context.Context) error {
-	if _, err := s.resurvey(ctx); err != nil { // a database may have been filled before tracking began
+	if err := s.resurvey(ctx); err != nil { // a database may have been filled before tracking began
 		return err
 	}
 	empty, done, estimate := s.empty, int64(0), s.last.sum(s.Redis.db, "keys")
@@ -108,13 +127,15 @@ func (s *session) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	groups, err := s.resurvey(ctx)
+	err = s.verify(ctx)
 	if err == nil {
 		err = s.followLibraries(ctx)
 	}
 	if err != nil {
 		return err
 	}
+	groups := s.groupsChanged
+	s.groupsChanged = false
 	slices.Sort(names)
 	for db := range s.databases {
 		for batch := range slices.Chunk(names, scanCount) {
@@ -177,8 +198,11 @@ func (s *session) copy(ctx context.Context, c copier, differing []*key) error {
 	if len(differing) == 0 {
 		return nil
 	}
-	s.owner.beginWrite(ctx, s.link)
+	if err := s.verify(ctx); err != nil {
+		return err
+	}
 	c.once = true
+	c.keepsEarlier = true
 	var names []string
 	for _, k := range differing {
 		names = append(names, k.name)
@@ -196,6 +220,8 @@ func (s *session) copy(ctx context.Context, c copier, differing []*key) error {
 			s.tracker.add(k.name)
 		case errors.Is(k.err, errGone):
 			stale = append(stale, k)
+		case c.src.server.raised(k.err): // The earlier copy may be all that is left.
+			reason = k.err
 		default:
 			stale, reason = append(stale, k), k.err
 		}
@@ -208,8 +234,12 @@ func (s *session) copy(ctx context.Context, c copier, differing []*key) error {
 
 // delete also removes the older copy of a key that has become too large.
 func (s *session) delete(ctx context.Context, c copier, keys []*key) error {
-	if c.noDatabase != nil {
+	if c.noDatabase != nil || len(keys) == 0 {
 		return nil
+	}
+	// A replica may have been emptied by its primary while the keys were read.
+	if err := s.resurvey(ctx); err != nil {
+		return err
 	}
 	return retry(ctx, func() error {
 		for i, r := range c.dst.pipeline(ctx, forEach(keys, "del")) {

@@ -22,13 +22,23 @@ func TestSmallCollectionsAgainstRedis(t *testing.T) {
 	run(t, src, slices.Concat(numbered(20, "hset hash%d b 1 a %[1]d"), numbered(20, "sadd set%d b a %[1]d"),
 		numbered(20, "zadd zset%d 1e23 b 0.%[1]d a -inf c"), numbered(20, "rpush list%d b a %[1]d"), numbered(10, "expire list%d 1000"))...)
 	run(t, dst, "hset hash1 old 1", "expire hash1 1000", "set list1 old")
-	writes := countWrites(t.Context(), dst.server)
+	countWrites := func() (n int64) {
+		p, err := readPrimary(t.Context(), dst)
+		check(t, err)
+		writes, err := dst.writeCommands(t.Context(), p.commandsSince(primary{}))
+		check(t, err)
+		for _, name := range writes {
+			n += p.calls(name)
+		}
+		return n
+	}
+	writes := countWrites()
 	before, err := readPrimary(t.Context(), src)
 	check(t, err)
 	if r, skips, err := importAll(t.Context(), from, to); err != nil || len(skips) > 0 || r.Copied != int64(len(names)) {
 		t.Fatal(r, skips, err)
 	}
-	if n := countWrites(t.Context(), dst.server).since(writes).Writes; n != int64(len(names)) {
+	if n := countWrites() - writes; n != int64(len(names)) {
 		t.Errorf("%d writes for %d keys", n, len(names))
 	}
 	wantNoDifference(t, from, to)

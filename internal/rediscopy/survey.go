@@ -247,10 +247,14 @@ func (s survey) evicted(before survey) (keys int64) {
 func (s survey) databases(db int) []int {
 	found := map[int]bool{max(db, 0): true}
 	for _, p := range s {
+		if db != allDatabases {
+			break
+		}
 		for n := range p.keyspace() {
-			if db == allDatabases {
-				found[n] = true
-			}
+			found[n] = true
+		}
+		for n := range p.server.databases {
+			found[n] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(found))

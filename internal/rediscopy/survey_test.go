@@ -18,7 +18,7 @@ import (
 // importWith runs an import, and calls midway after its first batch.
 func importWith(t *testing.T, from URL, midway func()) (Result, error) {
 	once := sync.OnceFunc(midway)
-	return Import(t.Context(), Options{from, startRedis(t), func(_, _ int64) { once() }, func(s Problem) { t.Errorf("skipped %v", s) }, false})
+	return Import(t.Context(), Options{Redis: from, Shardkv: startRedis(t), Progress: func(_, _ int64) { once() }, Report: func(s Problem) { t.Errorf("skipped %v", s) }})
 }
 
 func wantError(t *testing.T, err error, want string) {
@@ -167,7 +167,7 @@ func TestExportSkipsDatabasesThatAClusterLacksAgainstRedis(t *testing.T) {
 	_, from := startShardkv(t, false)
 	run(t, dial(t, from, 0), "set copied v")
 	run(t, dial(t, from, 1), "set skipped v")
-	if r, err := Export(t.Context(), quietOptions(to, from), false); err != nil || r.Copied != 1 || r.Skipped != 1 {
+	if r, err := Export(t.Context(), quietOptions(to, from)); err != nil || r.Copied != 1 || r.Skipped != 1 {
 		t.Error(r, err)
 	}
 }

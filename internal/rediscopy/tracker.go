@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"shardkv/internal/base/glob"
 )
 
 const (
@@ -26,6 +28,7 @@ var (
 // tracker collects the names of changed keys from every primary, by CLIENT TRACKING in
 // broadcast mode. After its first error it is of no more use, as names may be missing.
 type tracker struct {
+	filter  glob.Filter
 	pools   []*redis.Client
 	subs    []*redis.PubSub
 	pongs   chan struct{}
@@ -38,8 +41,8 @@ type tracker struct {
 	bytes int
 }
 
-func track(ctx context.Context, s *server, nodes survey) (*tracker, error) {
-	t := &tracker{pongs: make(chan struct{}, len(nodes)), names: map[string]struct{}{}}
+func track(ctx context.Context, s *server, nodes survey, filter glob.Filter) (*tracker, error) {
+	t := &tracker{filter: filter, pongs: make(chan struct{}, len(nodes)), names: map[string]struct{}{}}
 	t.ctx, t.fail = context.WithCancelCause(ctx)
 	for addr := range nodes {
 		if err := t.subscribe(ctx, s, addr); err != nil {
@@ -106,7 +109,7 @@ func (t *tracker) add(names ...string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, name := range names {
-		if _, ok := t.names[name]; ok {
+		if _, ok := t.names[name]; ok || !t.filter.Keeps([]byte(name)) {
 			continue
 		}
 		if t.bytes += len(name) + nameOverhead; t.bytes > maxChangedBytes {
