@@ -49,6 +49,11 @@ func TestNoWriteFollowsAFailedOne(t *testing.T) {
 					}
 					wantPipeline(t, cluster.nodes[3], 1, "EXISTS "+keys[0]+";EXISTS "+keys[2], "1;0")
 				}
+				queue := cluster.place("queue@1")
+				replies := pipeline(t, cluster.nodes[3], 1, "RPUSH "+queue+" job;INCR "+cluster.place("lost@2")+";BRPOP "+queue+" 0")
+				if popped := replies[2][0] != '-'; popped != (fault == "short-disk") {
+					t.Errorf("the replies are %v", replies)
+				}
 			})
 		})
 	}

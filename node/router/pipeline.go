@@ -125,7 +125,7 @@ func (p *pipeline) flush(end int) {
 func (p *pipeline) send(end int, opt lanes.Options) {
 	c := p.c
 	cmds, shards, replies := p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end]
-	if gid := p.groupOf(p.from); p.late && c.r.dispatcher.Leaderless(gid) {
+	if gid := p.groupOf(p.from); p.late && !opt.ReadOnly && c.r.dispatcher.Leaderless(gid) {
 		refusal := delivery.Reason{Cause: delivery.NoLeader, Group: gid}.Reply()
 		copy(replies, slices.Repeat([]kv.Reply{refusal}, len(replies)))
 	} else {

@@ -38,7 +38,8 @@ type blockedCall struct {
 
 // block executes a blocking command. The commands before it have been answered.
 func (c *conn) block(cmd kv.Command) {
-	if err := c.session.pipelineErr(); err != nil && cmd.Has(kv.FlagWakes) {
+	follows := cmd.Has(kv.FlagWakes) || cmd.IsWrite() && c.options().Ordered && !c.session.noSpace
+	if err := c.session.pipelineErr(); err != nil && follows {
 		c.answer(kv.ErrorReply(err.Error()))
 		return
 	}
@@ -51,6 +52,7 @@ func (c *conn) block(cmd kv.Command) {
 	waiting, unblock := context.WithCancelCause(alive)
 	b := &blockedCall{conn: c, cmd: cmd, alive: alive, unblock: unblock}
 	b.options = c.options()
+	b.options.Ordered = false // It has passed the check above, and would repeat a refusal for ever.
 	b.options.ReadOnly = b.options.ReadOnly && !cmd.IsWrite()
 	tracked := c.tracks()
 	c.session.open()
