@@ -50,9 +50,16 @@ func TestNoWriteFollowsAFailedOne(t *testing.T) {
 					wantPipeline(t, cluster.nodes[3], 1, "EXISTS "+keys[0]+";EXISTS "+keys[2], "1;0")
 				}
 				queue := cluster.place("queue@1")
-				replies := pipeline(t, cluster.nodes[3], 1, "RPUSH "+queue+" job;INCR "+cluster.place("lost@2")+";BRPOP "+queue+" 0")
-				if popped := replies[2][0] != '-'; popped != (fault == "short-disk") {
-					t.Errorf("the replies are %v", replies)
+				lost := cluster.place("lost@2")
+				replies := pipeline(t, cluster.nodes[3], 1, "RPUSH "+queue+" job;INCR "+lost+";BRPOP "+queue+" 0;FLUSHDB")
+				if want := map[string]string{"dead": "[-TRYAGAIN -TRYAGAIN]", "short-disk": "[[" + queue + " job] OK]"}[fault]; fmt.Sprint(replies[2:]) != want {
+					t.Errorf("the replies are %v, and should end with %s", replies, want)
+				}
+				if fault == "dead" {
+					replies = pipeline(t, cluster.nodes[3], 1, "BRPOP "+lost+" 1;DEL "+queue)
+					if replies[0][0] != '-' || replies[1] != "-TRYAGAIN" {
+						t.Errorf("the replies are %v", replies)
+					}
 				}
 			})
 		})

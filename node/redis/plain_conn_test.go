@@ -40,6 +40,7 @@ func (plainConn) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) { r
 func (plainConn) Abandon(func() []kv.Key, bool) func() { return func() {} }
 func (plainConn) SpansGroups([]kv.Key) bool            { return false }
 func (plainConn) Forwards([]kv.Key) bool               { return false }
+func (plainConn) Refusal(kv.Command, bool) error       { return nil }
 func (plainConn) PipelineErr() error                   { return nil }
 func (plainConn) FailPipeline()                        {}
 func (plainConn) EndPipeline()                         {}

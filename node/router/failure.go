@@ -31,8 +31,8 @@ func (c *Conn) noteReply(cmd kv.Command, reply kv.Reply) {
 	}
 }
 
-// refusal returns why a command of a round must not follow the pipeline's earlier writes, or nil.
-func (c *Conn) refusal(cmd kv.Command, ordered bool) error {
+// Refusal returns why a command must not follow the pipeline's earlier writes, or nil.
+func (c *Conn) Refusal(cmd kv.Command, ordered bool) error {
 	switch {
 	case c.failure == nil:
 		return nil

@@ -47,7 +47,7 @@ func (c *Conn) fallBack(from int, cmds []kv.Command, shards []shard.ID, replies 
 		if replies[i].Kind != kv.Error {
 			continue
 		}
-		if err := c.refusal(cmds[i], opt.Ordered); err != nil && lanes.HandedBack(replies[i]) {
+		if err := c.Refusal(cmds[i], opt.Ordered); err != nil && lanes.HandedBack(replies[i]) {
 			replies[i] = kv.ErrorOf(err).Reply()
 			continue
 		}
@@ -133,11 +133,10 @@ func (f *fallback) noteFailure(i int, out outcome, next try) {
 	}
 }
 
-// unanswered returns a command and the later ones that were handed back and must follow it, with their indexes.
+// unanswered returns a command and the later ones of its shard that were handed back and may still run, with their indexes.
 func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
 	for j := i; j < len(f.cmds) && len(at) < segment.MaxBatchCommands; j++ {
-		follows := f.opt.Ordered || f.shards[j] == f.shards[i]
-		if follows && lanes.HandedBack(f.replies[j]) && (j == i || f.c.refusal(f.cmds[j], f.opt.Ordered) == nil) {
+		if f.shards[j] == f.shards[i] && lanes.HandedBack(f.replies[j]) && (j == i || f.c.Refusal(f.cmds[j], f.opt.Ordered) == nil) {
 			at = append(at, j)
 			cmds = append(cmds, f.cmds[j])
 		}
@@ -169,7 +168,7 @@ func (f *fallback) run(i int, s subject, a try) outcome {
 	case alone:
 		return outcome{reply: f.sendAlone(i, s)}
 	case inBatch:
-		replies = f.send(cmds, at)
+		replies = f.send(cmds, f.shards[i])
 	case inTransaction:
 		replies, out.commands, out.err = f.transact(cmds, a.why)
 	}
@@ -192,14 +191,9 @@ func (f *fallback) readAgain(i int, w way) kv.Reply {
 	return c.atomically(cmd)
 }
 
-// send repeats the commands that have the given indexes in the round.
-func (f *fallback) send(cmds []kv.Command, at []int) []kv.Reply {
-	shards := make([]shard.ID, len(cmds))
-	for n, i := range at {
-		shards[n] = f.shards[i]
-	}
+func (f *fallback) send(cmds []kv.Command, id shard.ID) []kv.Reply {
 	replies := make([]kv.Reply, len(cmds))
-	f.c.send(cmds, shards, replies, lanes.Options{Ordered: f.opt.Ordered, Admitted: true})
+	f.c.send(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), replies, lanes.Options{Admitted: true})
 	return replies
 }
 
@@ -209,7 +203,7 @@ func (f *fallback) sendAlone(i int, s subject) kv.Reply {
 	f.pause = min(2*f.pause, longestRetryPause)
 	cmd := s.cmd
 	cmd.Large = s.large()
-	reply := f.send([]kv.Command{cmd}, []int{i})[0]
+	reply := f.send([]kv.Command{cmd}, f.shards[i])[0]
 	if !lanes.HandedBack(reply) && !(cmd.Large && kv.NeedsTransaction(reply)) {
 		f.replies[i] = reply
 	}

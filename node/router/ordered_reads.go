@@ -24,20 +24,46 @@ func (p *pipeline) readInOrder(end int) {
 		return
 	}
 	window := wave.MaxKeys
-	for p.endOfGroup(end) < end {
-		answered := p.readAtOneInstant(min(p.from+window, end))
-		window = max(2*answered, minWindow)
-		p.progress()
-		if p.from == end {
-			return
+	for first := p.from; p.from < end; {
+		if p.from > first {
+			p.progress()
 		}
-		p.send(p.endOfGroup(end), p.opt)
-		p.progress()
-		if p.from == end {
-			return
+		if p.endOfGroup(end) < end {
+			answered := p.readAtOneInstant(min(p.from+window, end))
+			window = max(2*answered, minWindow)
+			p.progress()
+		}
+		if p.from < end {
+			p.readInGroup(p.endOfGroup(end))
 		}
 	}
-	p.send(end, p.opt)
+}
+
+// readInGroup answers at least one of the reads before end, which are one segment. The first that
+// is handed back takes its other ways alone, so that a locked key fails no read of another shard.
+func (p *pipeline) readInGroup(end int) {
+	c := p.c
+	if end-p.from > 1 && !p.givesUpGroup() {
+		cmds, shards, replies := p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end]
+		c.weighRound(cmds, shards, p.opt.ReadOnly)
+		c.fence(c.deadline.Caller())
+		c.send(cmds, shards, replies, p.opt)
+		c.leave(c.deadline.Caller())
+		p.passTo(p.from + finalReplies(replies))
+		end = min(p.from+1, end)
+	}
+	if p.from < end {
+		p.send(end, p.opt)
+	}
+}
+
+// finalReplies returns how many of the first reads need not be sent again.
+func finalReplies(replies []kv.Reply) int {
+	n := slices.IndexFunc(replies, func(reply kv.Reply) bool { return lanes.HandedBack(reply) || kv.IsTooLarge(reply) })
+	if n < 0 {
+		return len(replies)
+	}
+	return n
 }
 
 // endOfGroup returns where the next reads that can be one segment end. They are those of one group,
@@ -73,10 +99,7 @@ func (p *pipeline) readAtOneInstant(end int) int {
 		return 0
 	}
 	lookups := c.lanes.RunSpanning(&read, replies)
-	n := slices.IndexFunc(replies, func(reply kv.Reply) bool { return lanes.HandedBack(reply) || kv.IsTooLarge(reply) })
-	if n < 0 {
-		n = len(replies)
-	}
+	n := finalReplies(replies)
 	p.keep(n, end, lookups)
 	return n
 }

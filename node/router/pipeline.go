@@ -69,7 +69,7 @@ func (p *pipeline) add(i int) {
 		p.flush(i)
 		p.progress()
 	}
-	switch refusal := c.refusal(cmd, p.opt.Ordered); {
+	switch refusal := c.Refusal(cmd, p.opt.Ordered); {
 	case refusal != nil:
 		p.answer(i, kv.ErrorOf(refusal).Reply())
 	case p.opt.Redirect && crossesSlots(cmd):
@@ -125,8 +125,8 @@ func (p *pipeline) flush(end int) {
 func (p *pipeline) send(end int, opt lanes.Options) {
 	c := p.c
 	cmds, shards, replies := p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end]
-	if gid := p.groupOf(p.from); p.late && !opt.ReadOnly && c.r.dispatcher.Leaderless(gid) {
-		refusal := delivery.Reason{Cause: delivery.NoLeader, Group: gid}.Reply()
+	if p.givesUpGroup() {
+		refusal := delivery.Reason{Cause: delivery.NoLeader, Group: p.groupOf(p.from)}.Reply()
 		copy(replies, slices.Repeat([]kv.Reply{refusal}, len(replies)))
 	} else {
 		c.weighRound(cmds, shards, opt.ReadOnly)
@@ -134,6 +134,11 @@ func (p *pipeline) send(end int, opt lanes.Options) {
 		c.leave(c.deadline.Caller())
 	}
 	p.passTo(end)
+}
+
+// givesUpGroup says whether the next round is refused at once. Reads after READONLY need no leader.
+func (p *pipeline) givesUpGroup() bool {
+	return p.late && !p.opt.ReadOnly && p.c.r.dispatcher.Leaderless(p.groupOf(p.from))
 }
 
 func (p *pipeline) groupOf(i int) shard.GID { return p.c.r.dispatcher.Serving(p.c.shards[i]) }

@@ -38,8 +38,11 @@ type blockedCall struct {
 
 // block executes a blocking command. The commands before it have been answered.
 func (c *conn) block(cmd kv.Command) {
-	follows := cmd.Has(kv.FlagWakes) || cmd.IsWrite() && c.options().Ordered && !c.session.noSpace
-	if err := c.session.pipelineErr(); err != nil && follows {
+	err := c.session.open().Refusal(cmd, c.options().Ordered)
+	if cmd.Has(kv.FlagWakes) {
+		err = c.session.pipelineErr()
+	}
+	if err != nil {
 		c.answer(kv.ErrorReply(err.Error()))
 		return
 	}
@@ -52,10 +55,8 @@ func (c *conn) block(cmd kv.Command) {
 	waiting, unblock := context.WithCancelCause(alive)
 	b := &blockedCall{conn: c, cmd: cmd, alive: alive, unblock: unblock}
 	b.options = c.options()
-	b.options.Ordered = false // It has passed the check above, and would repeat a refusal for ever.
 	b.options.ReadOnly = b.options.ReadOnly && !cmd.IsWrite()
 	tracked := c.tracks()
-	c.session.open()
 	b.watch = c.io.WatchInput(watchAfter, func() {
 		if !c.config.Node.SendsAway(c.client) {
 			c.session.abandonPop(item{data: cmd})
@@ -70,6 +71,9 @@ func (c *conn) block(cmd kv.Command) {
 		Command: cmd, Exec: b.exec, Blocked: b.begin,
 		Idle: c.timedOut && !refused, Yield: !refused,
 	})
+	if cmd.IsWrite() && blocking.Retryable(p) {
+		c.session.open().FailPipeline() // Each attempt has ended the pipeline, so that the next one could run.
+	}
 	cause := context.Cause(waiting)
 	var moved error // sends the client to another node
 	if p.Kind == kv.NilArray && cause == clients.ErrMoved {

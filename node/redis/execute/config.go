@@ -70,6 +70,8 @@ type Backend interface {
 	// itself once it has made no progress for the client timeout; ctx ends when the
 	// client hangs up, or the server is closed by force.
 	Do(ctx context.Context, cmds []kv.Command, opt Options) []kv.Reply
+	// Refusal returns why a command must not follow the pipeline's earlier writes, or nil.
+	Refusal(cmd kv.Command, ordered bool) error
 	// Close is called once, when the last command has its reply.
 	Close()
 

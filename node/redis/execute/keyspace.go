@@ -219,7 +219,7 @@ func (s *scope) flush(mode [][]byte, all bool) kv.Reply {
 	if s.tx != nil {
 		err = s.flushInTx(all)
 	} else {
-		err = s.conn.session.flush(s.ctx, s.db, all)
+		err = s.conn.session.flush(s.ctx, s.db, all, s.conn.options().Ordered)
 		s.conn.config.Tracking.Flushed()
 	}
 	if err != nil {

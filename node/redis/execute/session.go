@@ -62,7 +62,10 @@ func (s *session) do(ctx context.Context, cmds []kv.Command, opt Options) []kv.R
 }
 
 // flush empties databases. It stops at a hang-up, or it would delete what the client writes next.
-func (s *session) flush(ctx context.Context, db uint8, all bool) error {
+func (s *session) flush(ctx context.Context, db uint8, all, ordered bool) error {
+	if err := s.open().Refusal(kv.FlushCommand(db, all), ordered); err != nil {
+		return err
+	}
 	s.flushing = true
 	defer func() { s.flushing = false }()
 	s.beginWatch(true)

@@ -95,7 +95,7 @@ func (h History) After(c Choice, ran, waiting int) History {
 	h.inTurn = max(c.inTurn-ran, 0)
 	switch {
 	case c.Way == Wide && ran == 0:
-		h.wideRefused = true
+		h.wideRefused = h.wideRefused || c.MaySpan || c.Items == 1 // A short one is refused for spanning groups.
 	case c.Way == Chain && ran == 0: // another chain would probably fail too
 		h.chainLimit = c.Items / 2
 		h.inTurn = waiting
@@ -155,7 +155,7 @@ func (f *Facts) next(h History) Choice {
 	}
 	n, chained := f.chainLength(cmp.Or(h.chainLimit, firstChainLimit))
 	if !h.wideRefused {
-		if wide := f.wideLength(n, f.Waiting); wide > 0 {
+		if wide := f.wideLength(n, f.Waiting); wide > 0 && h.refused[Wide] != wide {
 			return Choice{Way: Wide, Items: wide, MaySpan: wide == 1 || chained}
 		}
 	}
