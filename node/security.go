@@ -34,7 +34,7 @@ func (n *Node) withOpenPorts(c config.Config) config.Config {
 
 func (n *Node) securityWarnings() []string {
 	running := n.withOpenPorts(n.reloaded.Load().applied)
-	return slices.Concat(n.renewal.Warnings(n.cfg.Name), n.credentials.Load().Uncovered(), security.OpenPorts(running))
+	return slices.Concat(n.renewal.Warnings(n.cfg.Name), n.credentials.Load().Uncovered(), security.OpenPorts(running), n.storedUsers.FileWarnings())
 }
 
 // renewedCredentials are newly issued or read credentials, and the ones that they replace.

@@ -13,7 +13,7 @@ import (
 func (n *Node) openUsers(context.Context) error {
 	n.storedUsers = users.New(users.Config{
 		Name: n.cfg.Name, ID: n.dir.Node(), Path: n.dir.Path(datadir.UsersFile), Table: n.users, Ctrler: usersCtrler{n.peers},
-		Network: n.trans, Peers: n.livePeers, Log: n.log,
+		Network: n.trans, Peers: n.livePeers, Version: n.trans.Version, Log: n.log,
 		Changed: func() {
 			if n.started.Load() {
 				n.redis.CloseRevoked()

@@ -17,6 +17,9 @@ type User struct {
 	Rules []byte `json:"rules"` // as in ACL LIST, which has only the hashes of passwords
 }
 
+// Deleted says that this is a user with `stored` that was deleted, and must not return from a file.
+func (u User) Deleted() bool { return len(u.Rules) == 0 }
+
 // Cache is what `cache set` has stored for a database.
 type Cache struct {
 	DB       int   `json:"db"`   // as in SELECT

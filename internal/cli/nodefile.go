@@ -153,7 +153,7 @@ func (f *nodeFile) admin() (user, password string) {
 	}
 	for _, u := range f.Users {
 		at := slices.IndexFunc(u.Passwords, func(p config.Secret) bool { return !strings.HasPrefix(string(p), config.HashPrefix) })
-		if u.Access != config.AccessAdmin || at < 0 {
+		if u.Access != config.AccessAdmin || u.Stored || at < 0 {
 			continue
 		}
 		user, password = u.Name, string(u.Passwords[at])

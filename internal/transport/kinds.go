@@ -108,7 +108,8 @@ var (
 	KindConfigure     = declare(243, rule{lifetime: brief})
 	KindConfigured    = declare(244, rule{lifetime: unlimited}) // notify
 	KindUsers         = declare(245, rule{lifetime: brief})
-	KindUsersChanged  = declare(246, rule{lifetime: unlimited}) // users
+	KindUsersChanged  = declare(246, rule{lifetime: unlimited})        // users
+	KindUsersCopy     = declare(247, rule{since: version.SeededUsers}) // users
 
 	KindGapNotice = declare(251, rule{since: version.NumberedMessages, lifetime: unlimited}) // pubsub
 )

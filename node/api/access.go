@@ -66,7 +66,7 @@ const maxLogged = 512
 
 // userSource is package users. A func in its place would keep Options from being comparable.
 type userSource interface {
-	AwaitUser(ctx context.Context, name string)
+	AwaitUser(ctx context.Context, name string) error
 }
 
 type loginKey struct{}
@@ -85,7 +85,10 @@ func authenticated(o Options, next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if name, _, ok := r.BasicAuth(); ok && o.StoredUsers != nil {
-			o.StoredUsers.AwaitUser(r.Context(), name)
+			if err := o.StoredUsers.AwaitUser(r.Context(), name); err != nil {
+				fail(w, Unavailable("%v", err))
+				return
+			}
 		}
 		if login := logIn(users, r); login != nil {
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), loginKey{}, login)))
@@ -170,7 +173,7 @@ func permit(u *acl.User, need acl.Level, allKeys bool) error {
 	const hint = ": use another user (the CLI takes it from SHARDKV_USER)"
 	switch {
 	case u.Stored && u.HTTPAccess() < need:
-		return &Error{http.StatusForbidden, fmt.Sprintf("user %q was made by ACL SETUSER, so it can only read here"+hint, u.Name)}
+		return &Error{http.StatusForbidden, fmt.Sprintf("user %q is a stored user, so it can only read here"+hint, u.Name)}
 	case u.HTTPAccess() < need:
 		return &Error{http.StatusForbidden, fmt.Sprintf("user %q has %s access, and this needs %s access"+hint, u.Name, u.Access, need)}
 	case allKeys && !u.AllKeys():

@@ -13,6 +13,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"shardkv/internal/kv"
+	"shardkv/node/access/acl"
 	"shardkv/node/redis/command"
 )
 
@@ -24,6 +25,7 @@ type User struct {
 	Keys      []string // glob patterns; nil = all keys
 	Deny      []string // commands and subcommands in any case, such as "config|set"
 	Channels  []string // glob patterns; nil = all channels, empty = none
+	Stored    bool     // the cluster stores it once, and then ignores this table
 }
 
 // The values of User.Access.
@@ -144,8 +146,13 @@ func (u *User) set(key string, v any) (why string) {
 		if u.Channels == nil {
 			u.Channels = []string{}
 		}
+	case "stored":
+		var ok bool
+		if u.Stored, ok = v.(bool); !ok {
+			return want("true or false", v)
+		}
 	default:
-		return "unknown key: want name, passwords, access, keys, deny or channels"
+		return "unknown key: want name, passwords, access, keys, deny, channels or stored"
 	}
 	return why
 }
@@ -167,11 +174,13 @@ func (j *judge) users(all []User, defaultPassword Secret) {
 // checkUsers returns the first fault, or nil.
 func checkUsers(all []User, defaultPassword Secret) *userFault {
 	seen := map[string]bool{}
+	hasAdmin := defaultPassword != "" || slices.ContainsFunc(all, func(u User) bool { return u.Access == AccessAdmin && !u.Stored })
 	for i, u := range all {
 		var own judge
 		own.user(u)
 		own.check("name", !seen[u.Name], "listed twice")
 		own.check("name", u.Name != DefaultUser || defaultPassword == "", "client.password defines this user too: move that password to passwords")
+		own.check("stored", !u.Stored || hasAdmin, "the file needs one admin that is not stored: add one, or set client.password")
 		seen[u.Name] = true
 		if len(own.faults) > 0 {
 			return u.fault(i, own.faults[0].Key, own.faults[0].Text)
@@ -199,6 +208,12 @@ func (j *judge) user(u User) {
 		"want %q, %q or %q, found %q", AccessRead, AccessWrite, AccessAdmin, clip(u.Access))
 	j.check("keys", len(u.Keys) <= maxPatterns, "%d patterns: want %d or fewer", len(u.Keys), maxPatterns)
 	j.check("channels", len(u.Channels) <= maxPatterns, "%d patterns: want %d or fewer", len(u.Channels), maxPatterns)
+	if u.Stored {
+		j.check("stored", u.Name != DefaultUser, "the user default belongs to the file: leave this key out")
+		for _, pattern := range slices.Concat(u.Keys, u.Channels) {
+			j.check("stored", !strings.ContainsAny(pattern, acl.RuleSeparators), "the pattern %q has white space, which an ACL rule cannot: write ? in its place", clip(pattern))
+		}
+	}
 	for _, name := range u.Deny {
 		j.check("deny", command.Known(name), `%q is not a command: want a name such as "flushall" or "config|set"`, clip(name))
 	}

@@ -73,7 +73,7 @@ func (m *merged) reportLeftOut(say func(string)) {
 func describeSettings(s *backup.Settings) string {
 	var parts []string
 	if len(s.Users) > 0 {
-		parts = append(parts, fmt.Sprintf("stored users: %d", len(s.Users)))
+		parts = append(parts, fmt.Sprintf("stored users: %d", len(slices.DeleteFunc(slices.Clone(s.Users), backup.User.Deleted))))
 	}
 	if len(s.Caches) > 0 {
 		parts = append(parts, fmt.Sprintf("caches: %d", len(s.Caches)))

@@ -58,6 +58,7 @@ var scenes = map[string]scene{
 	"undo.md: Bring back functions":                {before: "redis-cli FUNCTION FLUSH", want: `created: \["lib"\]`},
 	"undo.md: Bring back deleted keys":             {before: "redis-cli FLUSHALL; redis-cli LPUSH jobs new", after: "shardkv get user:1", want: "ann\n"},
 	"undo.md: Merge a key that was written again":  {after: "redis-cli LRANGE jobs 0 -1", want: "old\nnew\n"},
+	"users.md: Change a password":                  {after: "REDISCLI_AUTH=$PASSWORD redis-cli --user app PING", want: "OK\nPONG\n"},
 	"users.md: Store a user for the whole cluster": {after: "REDISCLI_AUTH=$PASSWORD redis-cli --user shop SET shop:1 x", want: "OK\nOK\n"},
 	"users.md: Keep a copy of the stored users":    {want: "shop: OK"},
 	"users.md: Add a user to the files": {

@@ -134,6 +134,37 @@ func TestStoredUsersAtANodeThatWasAway(t *testing.T) {
 	admin.want("ACL DELUSER new", "-TIMEOUT")
 }
 
+func TestUserOfTheFilesIsStoredOnce(t *testing.T) {
+	t.Parallel()
+	const users = "[[users]]\nname = 'app'\nstored = true\naccess = 'write'\npasswords = ['first']\n"
+	cluster := newCluster(t, harness.Settings{Shards: 4, CtrlerReplicas: 1, GroupReplicas: 1, Password: "admin"},
+		harness.Spec{Name: "a", Ctrler: true, Extra: users}, harness.Spec{Name: "b", Groups: []int{1}, Extra: users}, harness.Spec{Name: "c", Extra: users})
+	a, b, c := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
+	must(t, cluster.Start())
+	must(t, cluster.AwaitServing(3*formBound))
+	app := openSession(t, b).want("AUTH app first", "+OK").want("SET k v", "+OK").want("ACL SETUSER app nopass", "-NOPERM")
+	must(t, c.Kill())
+	openSession(t, a).want("AUTH admin", "+OK").want("ACL SETUSER app resetpass >second", "+OK")
+	app.want("SET k v", "+OK")
+	openSession(t, b).want("AUTH app first", "-WRONGPASS").want("AUTH app second", "+OK")
+
+	// The ctrler stays down, so c can learn of the change only from b.
+	killEach(t, a, b)
+	must(t, cluster.Start(b, c))
+	for _, n := range []*harness.Node{b, c} {
+		must(t, harness.Await(time.Minute, n.Serving))
+		openSession(t, n).want("AUTH app first", "-WRONGPASS").want("AUTH app second", "+OK").want("EXISTS k", ":1")
+	}
+
+	must(t, a.Start())
+	must(t, cluster.AwaitServing(3*formBound))
+	openSession(t, a).want("AUTH admin", "+OK").want("ACL DELUSER app", ":1")
+	killEach(t, a, b, c)
+	must(t, cluster.Start())
+	must(t, cluster.AwaitServing(3*formBound))
+	openSession(t, c).want("AUTH app first", "-WRONGPASS").want("AUTH app second", "-WRONGPASS")
+}
+
 func TestFilesWinOverStoredUsers(t *testing.T) {
 	t.Parallel()
 	a, b, c := ctrlerApart(t)

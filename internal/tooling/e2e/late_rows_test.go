@@ -106,7 +106,7 @@ var harmlessWhenLate = map[string]string{
 		KindSurvey KindRepairs KindBackupPage KindTraffic KindPointFor KindScriptFetch KindScriptFind KindChannels KindAnnounce KindWalkDB
 		KindWalkShards KindWalkPattern KindRelay KindSpace KindSlowlog KindBusyClients KindTrafficHour KindWarnings KindTornKeys KindClock KindUsage
 		KindBackupsKnown KindSyncTime KindPlannerInput KindMembership KindStoredBytes KindChanges KindCommitSets KindExpectedNodes KindWentOn
-		KindReadPermits KindProcess KindClusterKeys
+		KindUsersCopy KindReadPermits KindProcess KindClusterKeys
 		acl|dryrun acl|getuser acl|list acl|users client|list config|get module|list latency|histogram latency|history latency|latest
 		slowlog|get slowlog|len /v1/backup/page`,
 	"it stays at its node":                                   "acl|save client|no-evict config|resetstat latency|reset slowlog|reset",

@@ -25,6 +25,9 @@ var (
 		"Try 'resetchannels' to start with an empty list of channels")
 )
 
+// RuleSeparators are the characters that no pattern or name in a rule may have.
+const RuleSeparators = " \t\n\v\f\r\x00"
+
 var denyAll = CommandRule{Category: AllCategories}
 
 // NewAccount returns a stored user that may do nothing yet.
@@ -63,7 +66,7 @@ func (a *Account) Apply(rule string, valid func(CommandRule) bool) error {
 		return a.changePassword(Hash(sum), kind == '#')
 	case kind == '(':
 		return errSelector
-	case strings.ContainsAny(rule, " \t\n\v\f\r\x00"):
+	case strings.ContainsAny(rule, RuleSeparators):
 		return errSyntax
 	case kind == '~' || kind == '%':
 		return a.addKeys(rule)

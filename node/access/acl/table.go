@@ -22,6 +22,7 @@ func (h Hash) OfNothing() bool { return h == Sum("") || h == Sum("\n") }
 type Account struct {
 	User
 	Passwords []Hash
+	Initial   bool // it is a file's account that only gives the first state of a stored user
 
 	// The rest is for stored users.
 	Off          bool   // it cannot log in
@@ -59,8 +60,9 @@ func (l *Login) Revoked() bool { return l != nil && l.user.Load().Access == None
 type Table struct {
 	mu           sync.RWMutex
 	file, stored []Account
-	entries      map[string]entry // by name
-	anonymous    *Login           // nil unless the table is open
+	superseded   func(name string) bool // see Supersede; nil = all names
+	entries      map[string]entry       // by name
+	anonymous    *Login                 // nil unless the table is open
 }
 
 type entry struct {
@@ -100,17 +102,26 @@ func (t *Table) ReplaceStored(accounts []Account) {
 	t.rebuild()
 }
 
+// Supersede says which Initial accounts no longer count, since the cluster has stored them.
+// Until the first call none counts, because its password may have been changed.
+func (t *Table) Supersede(names []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.superseded = func(name string) bool { return slices.Contains(names, name) }
+	t.rebuild()
+}
+
 func (t *Table) rebuild() {
 	old := t.entries
 	t.entries = make(map[string]entry, len(t.file)+len(t.stored))
 	for _, accounts := range [][]Account{t.file, t.stored} {
 		for i := range accounts {
 			a := &accounts[i]
-			if _, taken := t.entries[a.Name]; taken {
+			if _, taken := t.entries[a.Name]; taken || a.Initial && (t.superseded == nil || t.superseded(a.Name)) {
 				continue
 			}
 			e := entry{Account: a}
-			if before := old[a.Name]; !a.Off && before.login != nil && before.Stored == a.Stored && before.Birth == a.Birth {
+			if before := old[a.Name]; !a.Off && before.login != nil && a.continues(before.Account) {
 				e.login = before.login
 				e.login.user.Store(new(a.User))
 				delete(old, a.Name)
@@ -123,6 +134,11 @@ func (t *Table) rebuild() {
 	for _, e := range old {
 		e.login.revoke()
 	}
+}
+
+// continues says whether the logins of an earlier account pass to this one. Those of an Initial account do when it is stored.
+func (a *Account) continues(before *Account) bool {
+	return a.Birth == before.Birth && (a.Stored == before.Stored || slices.Equal(a.Passwords, before.Passwords))
 }
 
 func (l *Login) revoke() {

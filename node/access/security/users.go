@@ -16,6 +16,7 @@ func Accounts(c config.Config) []acl.Account {
 	accounts := acl.DefaultAccounts(string(c.Client.Password))
 	for _, u := range c.Users {
 		a := acl.Account{User: acl.User{Name: u.Name, Access: levels[u.Access], Keys: acl.KeysMatching(u.Keys...), Commands: acl.Denying(u.Deny...), Channels: u.Channels}}
+		a.Initial = u.Stored
 		for _, password := range u.Passwords {
 			if digits, hashed := strings.CutPrefix(string(password), config.HashPrefix); !hashed {
 				a.Passwords = append(a.Passwords, acl.Sum(string(password)))

@@ -56,6 +56,9 @@ func (s *Service) Export(ctx context.Context) (saved []backup.User) {
 			_, rules, _ := strings.Cut(records[key], " ")
 			saved = append(saved, backup.User{Name: []byte(name), Rules: []byte(rules)})
 		}
+		if name, isOrigin := strings.CutPrefix(key, originPrefix); isOrigin && records[userPrefix+name] == "" {
+			saved = append(saved, backup.User{Name: []byte(name)})
+		}
 	}
 	return saved
 }
@@ -63,6 +66,7 @@ func (s *Service) Export(ctx context.Context) (saved []backup.User) {
 // Restore adds the saved users that are missing, in one edit, and warns of those that it leaves out.
 // It adds none to the cluster that was saved, or that has had its users restored before. There a
 // missing user has been deleted on purpose. Nor does it add one whose deletion is recorded.
+// An initial user that is unchanged counts as missing.
 func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settings, sameCluster bool) (added, warnings []string, err error) {
 	if len(saved.Users) == 0 {
 		return nil, nil, nil
@@ -76,25 +80,31 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settin
 		inFiles := s.namesInFiles(users)
 		for _, u := range saved.Users {
 			name := string(u.Name)
-			_, present, exists := strings.Cut(users.Records[userPrefix+name], " ")
+			old := users.Records[userPrefix+name]
+			_, present, exists := strings.Cut(old, " ")
+			replaces := isUnchanged(users, name)
 			a, err := acl.ParseAccount(name, string(u.Rules))
 			var why string
 			switch {
 			case exists && present == string(u.Rules):
-			case exists:
+			case u.Deleted() && replaces:
+				warnings = append(warnings, fmt.Sprintf("the user %.100q is deleted, as it was in the saved cluster", name))
+				swaps = append(swaps, settings.Swap{Key: userPrefix + name, Old: old})
+			case u.Deleted():
+			case exists && !replaces:
 				why = "it exists with other rules or passwords"
-			case sameCluster, !repeated && slices.Contains(deleted, nameHash(name)):
+			case !exists && (sameCluster || hasOrigin(users, name) || !repeated && slices.Contains(deleted, nameHash(name))):
 				why = "it has been deleted from this cluster; ACL SETUSER adds it again"
 			case slices.Contains(inFiles, name):
 				why = "a node's file has that name"
-			case repeated:
+			case !exists && repeated:
 				why = "the users were restored before, so it may have been deleted since; ACL SETUSER adds it"
 			case err != nil || checkName(name) != nil || len(u.Rules) > maxRules:
 				why = "this release does not accept its name or rules"
 			default:
 				added = append(added, name)
 				a.Birth = rand.Uint64()
-				swaps = append(swaps, settings.Swap{Key: userPrefix + name, New: encodeAccount(a)})
+				swaps = append(swaps, settings.Swap{Key: userPrefix + name, Old: old, New: encodeAccount(a)})
 			}
 			if why != "" {
 				warnings = append(warnings, fmt.Sprintf("the user %.100q is not restored: %s", name, why))
@@ -109,15 +119,25 @@ func (s *Service) Restore(ctx context.Context, by *acl.User, saved backup.Settin
 }
 
 // Replace makes the saved users the only stored ones, in one edit, and warns of those that it leaves out.
+// It keeps an initial user that is not among them, since that is a user of the other cluster's files.
 func (s *Service) Replace(ctx context.Context, by *acl.User, saved []backup.User) (warnings []string, err error) {
 	editor := Editor{User: by, Anonymous: !s.config.Table.Protected()}
 	err = s.edit(ctx, editor, nil, func(users settings.Users) (swaps []settings.Swap, _ error) {
 		warnings = nil
 		inFiles := s.namesInFiles(users)
 		others := maps.Clone(users.Records)
+		for _, name := range namesWithOrigin(users) {
+			delete(others, userPrefix+name)
+		}
 		for _, u := range saved {
 			name := string(u.Name)
 			old := users.Records[userPrefix+name]
+			if u.Deleted() {
+				if old != "" {
+					others[userPrefix+name] = old
+				}
+				continue
+			}
 			a, err := acl.ParseAccount(name, string(u.Rules))
 			if err != nil || checkName(name) != nil || len(u.Rules) > maxRules || slices.Contains(inFiles, name) {
 				warnings = append(warnings, fmt.Sprintf("the user %.100q is not stored: a node's file has that name, or this release does not accept its rules", name))
@@ -141,6 +161,9 @@ func (s *Service) Replace(ctx context.Context, by *acl.User, saved []backup.User
 
 func (s *Service) namesInFiles(users settings.Users) []string {
 	names := []string{acl.DefaultName}
+	for _, a := range s.pending(users) {
+		names = append(names, a.Name)
+	}
 	for _, f := range s.files(users) {
 		names = append(names, f.names...)
 	}

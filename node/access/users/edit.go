@@ -125,6 +125,10 @@ func (s *Service) edit(ctx context.Context, by Editor, names []string, plan plan
 	if !by.User.Unlimited() {
 		return refuse("NOPERM User %s may not change users: that needs an admin without limits on keys, channels or commands (~* &* +@all)", by.User.Name)
 	}
+	if len(s.pending(s.Users())) > 0 && s.storesInitialUsers() { // Just after an upgrade, the other nodes' records still name them.
+		s.tell(ctx, 0)
+		_ = s.Refresh(ctx) // or the edit is refused below
+	}
 	// Many edits at once queue here, for as long as the ctrler answers.
 	if err := s.editing.Acquire(ctx, 1); err != nil {
 		return err
@@ -135,7 +139,8 @@ func (s *Service) edit(ctx context.Context, by Editor, names []string, plan plan
 			if err := s.checkFiles(users, by, names); err != nil {
 				return nil, err
 			}
-			return plan(users)
+			swaps, err := plan(users)
+			return markChanges(users, swaps), err
 		})
 	}
 	s.editFailed = err != nil
@@ -143,10 +148,15 @@ func (s *Service) edit(ctx context.Context, by Editor, names []string, plan plan
 	if err != nil {
 		return reworded(err)
 	}
-	telling, cancel := context.WithTimeout(ctx, tellTimeout)
-	defer cancel()
-	changedCall.AskAll(telling, s.config.Network, s.config.Peers(), s.Users().ID)
+	s.tell(ctx, s.Users().ID)
 	return nil
+}
+
+// tell has the other nodes refresh their users, unless those have this ID.
+func (s *Service) tell(ctx context.Context, id uint64) {
+	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
+	defer cancel()
+	changedCall.AskAll(ctx, s.config.Network, s.config.Peers(), id)
 }
 
 var errNoCtrler = errors.New("it has no leader")

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"shardkv/internal/settings"
+	"shardkv/internal/version"
 	"shardkv/node/access/acl"
 )
 
@@ -26,10 +27,20 @@ type fileRecord struct {
 
 func (s *Service) ownFile() string {
 	accounts := slices.SortedFunc(slices.Values(s.config.Table.File()), func(a, b acl.Account) int { return cmp.Compare(a.Name, b.Name) })
+	accounts = slices.DeleteFunc(accounts, func(a acl.Account) bool { return a.Initial && s.storesInitialUsers() })
 	if len(accounts) == 0 || s.left.Load() {
 		return ""
 	}
-	digest, names := sha256.New(), ""
+	record := s.config.ID + " " + digestOf(accounts...)
+	for _, a := range accounts {
+		record += " " + a.Name
+	}
+	return record
+}
+
+// digestOf covers the names, rights and passwords of some accounts.
+func digestOf(accounts ...acl.Account) string {
+	digest := sha256.New()
 	for _, a := range accounts {
 		facts := strings.Fields(a.Rules()) // whose order means nothing in a file
 		for _, sum := range a.Passwords {
@@ -37,9 +48,8 @@ func (s *Service) ownFile() string {
 		}
 		slices.Sort(facts)
 		fmt.Fprintf(digest, "%q %q\n", a.Name, slices.Compact(facts))
-		names += " " + a.Name
 	}
-	return fmt.Sprintf("%s %x%s", s.config.ID, digest.Sum(nil)[:8], names)
+	return fmt.Sprintf("%x", digest.Sum(nil)[:8])
 }
 
 // fileSwaps brings the record of this node's file up to date. It also deletes those of removed
@@ -60,8 +70,13 @@ func (s *Service) fileSwaps(users settings.Users) (swaps []settings.Swap) {
 	return swaps
 }
 
+// ownSwaps returns all that this node's file asks of the ctrler.
+func (s *Service) ownSwaps(users settings.Users) []settings.Swap {
+	return append(s.fileSwaps(users), s.initialSwaps(users)...)
+}
+
 func (s *Service) recordFile(users settings.Users) ([]settings.Swap, error) {
-	swaps := s.fileSwaps(users)
+	swaps := s.ownSwaps(users)
 	if len(swaps) == 0 || !users.With(settings.UserEdit{Swaps: swaps}).Fits() { // A full ctrler must not make a node unready.
 		return nil, nil
 	}
@@ -96,6 +111,11 @@ func (s *Service) files(users settings.Users) map[string]fileRecord {
 func (s *Service) checkFiles(users settings.Users, by Editor, names []string) error {
 	if slices.Contains(names, acl.DefaultName) {
 		return refuse("ERR the user default belongs to the nodes' files: set client.password or add it to [[users]] there")
+	}
+	for _, a := range s.pending(users) {
+		if slices.Contains(names, a.Name) {
+			return refuse("ERR the user %s is still in the nodes' files: it is stored once the cluster is at version %d, and no file has it without stored = true", a.Name, version.SeededUsers)
+		}
 	}
 	files := s.files(users)
 	for _, node := range slices.Sorted(maps.Keys(files)) {

@@ -1,8 +1,9 @@
 // Package users keeps a node's copy of the users that ACL SETUSER stores in the ctrler.
 //
-// A node takes them only from the ctrler's leader, behind a read barrier, so its copy never goes
+// A node takes them from the ctrler's leader, behind a read barrier, so its copy never goes
 // back. It asks when it is told of an edit, when the registry shows one, and after it was away.
-// The copy is also on its disk, for a start while the ctrler is down.
+// The copy is also on its disk, for a start while the ctrler is down. Only then does a node
+// take a newer copy from another node.
 package users
 
 import (
@@ -25,6 +26,7 @@ import (
 	"shardkv/internal/base/wake"
 	"shardkv/internal/settings"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 	"shardkv/node/access/acl"
 	"shardkv/node/peers/peercall"
@@ -68,6 +70,7 @@ type Config struct {
 	Ctrler   Ctrler
 	Network  peercall.Network
 	Peers    func() []string // the ids of the other live nodes
+	Version  func() version.Cluster
 	Log      *slog.Logger
 }
 
@@ -85,6 +88,8 @@ type Service struct {
 	turn     *semaphore.Weighted    // orders the answers of the ctrler, and guards the rest
 	accounts map[string]acl.Account // by key, as users has them
 	savedID  uint64
+	askedAt  time.Time // when askPeers last began anew
+	answered []string  // the nodes that have answered it since
 }
 
 // New fills the table from the copy on disk, and answers other nodes.
@@ -99,6 +104,7 @@ func New(c Config) *Service {
 		c.Log.Warn("stored users cannot log in here until the ctrler answers", "reason", err)
 	}
 	changedCall.Handle(c.Network, s.serveChanged)
+	copyCall.Handle(c.Network, s.serveCopy)
 	return s
 }
 
@@ -119,9 +125,10 @@ func (s *Service) Users() settings.Users { return *s.users.Load() }
 func (s *Service) Run(ctx context.Context) {
 	for wake.Sleep(ctx, wake.Together(recheck)) {
 		if !s.config.Ctrler.Answers() {
+			s.askPeers(ctx)
 			continue
 		}
-		if s.wasAway() || s.config.Ctrler.UsersID() != s.Users().ID || len(s.fileSwaps(s.Users())) > 0 {
+		if s.wasAway() || s.config.Ctrler.UsersID() != s.Users().ID || len(s.ownSwaps(s.Users())) > 0 {
 			_ = s.Refresh(ctx) // or in the next round
 		} else {
 			s.confirmed.Store(new(time.Now()))
@@ -147,12 +154,20 @@ func (s *Service) Ready(ctx context.Context) error {
 	return nil
 }
 
-// AwaitUser precedes a login, which does not wait for readiness. The users of the file need no ctrler.
-func (s *Service) AwaitUser(ctx context.Context, name string) {
-	inFile := slices.ContainsFunc(s.config.Table.File(), func(a acl.Account) bool { return a.Name == name })
-	if name != acl.DefaultName && !inFile {
-		_ = s.Ready(ctx) // or the last known users decide
+// AwaitUser precedes a login, which does not wait for readiness. The ordinary users of the file need no ctrler.
+// An error says that the login may succeed later: the node knows no stored users yet, but its file expects this one.
+func (s *Service) AwaitUser(ctx context.Context, name string) error {
+	file := s.config.Table.File()
+	at := slices.IndexFunc(file, func(a acl.Account) bool { return a.Name == name })
+	if name == acl.DefaultName || at >= 0 && !file[at].Initial {
+		return nil
 	}
+	_ = s.Ready(ctx) // or the last known users decide
+	s.askPeers(ctx)
+	if at >= 0 && s.Users().ID == 0 {
+		return errors.New("this node has yet to fetch the stored users: try again once the cluster has formed")
+	}
+	return nil
 }
 
 // Refresh fetches the newest users, and records those of this node's file in the ctrler.
@@ -227,10 +242,25 @@ func (s *Service) install(users settings.Users) {
 		}
 		accounts[key] = a
 	}
+	if !s.Confirmed() {
+		s.revokeOldPasswords(accounts)
+	}
 	s.accounts = accounts
 	s.config.Table.ReplaceStored(slices.Collect(maps.Values(accounts)))
+	s.config.Table.Supersede(namesWithOrigin(users))
 	s.users.Store(&users)
 	s.config.Changed()
+}
+
+// revokeOldPasswords ends the logins that may have used a password which only this node's outdated copy had.
+func (s *Service) revokeOldPasswords(next map[string]acl.Account) {
+	var kept []acl.Account
+	for key, a := range s.accounts {
+		if slices.Equal(a.Passwords, next[key].Passwords) && a.NoPass == next[key].NoPass {
+			kept = append(kept, a)
+		}
+	}
+	s.config.Table.ReplaceStored(kept)
 }
 
 // save keeps no outdated copy, which would let a removed user back in after a restart.

@@ -64,6 +64,12 @@ func (m *Command) permission() permission {
 	}
 }
 
+// permits says whether a user has the level and the keys for a command that the node answers itself.
+func (m *Command) permits(u *acl.User) bool {
+	p := m.permission()
+	return u.Access >= p.level && (!p.allKeys || u.Stored || u.AllKeys())
+}
+
 // Audited says whether the command is logged with its user.
 func (m *Command) Audited() bool { return m.permission().audited }
 
@@ -81,8 +87,10 @@ func (m *Command) CheckName(u *acl.User, args [][]byte) error {
 		m = m.parts[i]
 	}
 	container, _, _ := strings.Cut(m.FullName, "|")
-	switch {
-	case u.MayRun(container, first, m.Categories):
+	switch allowed := u.MayRun(container, first, m.Categories); {
+	case allowed && m.FullName == "function|restore" && len(args) == 4 && kv.IsWord(args[3], "FLUSH"):
+		return byName["function"].CheckName(u, [][]byte{args[0], args[3]}) // It does what FUNCTION FLUSH does.
+	case allowed:
 		return nil
 	case m.asksPublicFacts(args) && u.MayRunDespite(privileged, container, first, m.Categories):
 		return nil
@@ -121,8 +129,7 @@ func (m *Command) Authorize(u *acl.User, args [][]byte) error {
 	if err := m.CheckName(u, args); err != nil {
 		return err
 	}
-	p := m.permission()
-	if u.Access < p.level || p.allKeys && !u.Stored && !u.AllKeys() {
+	if !m.permits(u) {
 		return u.Deny(m.FullName)
 	}
 	if m.Publishes() {

@@ -111,22 +111,25 @@ func (c *conn) auth(args [][]byte) kv.Reply {
 	case !users.Protected():
 		return replyNoPass
 	}
-	login := c.authenticate(name, string(args[len(args)-1]))
+	login, refusal := c.authenticate(name, string(args[len(args)-1]))
 	if login == nil {
-		return replyWrongPass
+		return refusal
 	}
 	c.setLogin(login)
 	return reply.OK
 }
 
-// authenticate returns the login that a password proves, or nil.
-func (c *conn) authenticate(name, password string) *acl.Login {
-	c.config.Node.AwaitUser(c.session.ctx, name)
+// authenticate returns the login that a password proves, or else nil and the reply.
+func (c *conn) authenticate(name, password string) (*acl.Login, kv.Reply) {
+	if err := c.config.Node.AwaitUser(c.session.ctx, name); err != nil {
+		return nil, reply.Errorf("LOADING %v", err) // Clients try again after this, but give up after WRONGPASS.
+	}
 	login := c.config.Users.Authenticate(name, password)
 	if login == nil {
 		c.config.Node.LogDenial(c.client, c.multi.context(), &acl.Denial{User: fmt.Sprintf("%.256s", name), Reason: acl.ReasonAuth, Object: "AUTH"})
+		return nil, replyWrongPass
 	}
-	return login
+	return login, kv.Reply{}
 }
 
 // hello is HELLO [version [AUTH user password] [SETNAME name]]. Nothing changes
@@ -146,8 +149,9 @@ func (c *conn) hello(args [][]byte) kv.Reply {
 	for i := 2; i < len(args); i++ {
 		switch more := len(args) - i - 1; {
 		case strings.EqualFold(string(args[i]), "auth") && more >= 2:
-			if login = c.authenticate(string(args[i+1]), string(args[i+2])); login == nil {
-				return replyWrongPass
+			var refusal kv.Reply
+			if login, refusal = c.authenticate(string(args[i+1]), string(args[i+2])); login == nil {
+				return refusal
 			}
 			i += 2
 		case strings.EqualFold(string(args[i]), "setname") && more >= 1:

@@ -18,10 +18,11 @@ const maxPasswordBits = 4096
 var replyNoStore = kv.ErrorReply("ERR this server cannot store users")
 
 // AwaitUser precedes a login; see users.Service.AwaitUser.
-func (n *Node) AwaitUser(ctx context.Context, name string) {
-	if n.config.StoredUsers != nil {
-		n.config.StoredUsers.AwaitUser(ctx, name)
+func (n *Node) AwaitUser(ctx context.Context, name string) error {
+	if n.config.StoredUsers == nil {
+		return nil
 	}
+	return n.config.StoredUsers.AwaitUser(ctx, name)
 }
 
 func (r request) editor() users.Editor {
