@@ -6,7 +6,7 @@ set -euo pipefail
 from_conda=(kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 coredns=1.8.4 runc=1.4.1)
 # Debian 12's containerd and Docker are too old. Debian 13's runc needs a newer C library.
 from_trixie=(containerd containernetworking-plugins docker.io docker-cli docker-buildx docker-compose etcd-server catatonit)
-from_host_release=(iptables libip4tc2 libip6tc2 libxtables12 libnetfilter-conntrack3 libnfnetlink0)
+from_host_release=(iptables libip4tc2 libip6tc2 libxtables12 libnetfilter-conntrack3 libnfnetlink0 libnftnl11)
 
 fail() {
   echo "$1" >&2
