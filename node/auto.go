@@ -8,6 +8,7 @@ import (
 	"shardkv/ctrler/planner"
 	"shardkv/ctrler/promise"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/node/config"
 	"shardkv/node/ops/rebalance"
 	"shardkv/node/peers/hostinfo"
@@ -53,6 +54,9 @@ func (n *Node) host() (hostinfo.Host, []shard.GID) {
 	}
 	if h.Auto {
 		h.MaxReplicas = mostGroups(n.cfg.Roles)
+	}
+	if n.trans.Version() >= version.Machines {
+		h.Machine = n.cfg.Machine
 	}
 	return h, n.replicas.Withdrawn()
 }

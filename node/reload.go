@@ -166,7 +166,7 @@ func needRestart(running, next config.Config) (keys []string) {
 	next.Cluster.Colocate = running.Cluster.Colocate
 	fixed := func(c config.Config) map[string]any {
 		return map[string]any{
-			"name": c.Name, "zone": c.Zone, "weight": c.Weight, "data_dir": c.DataDir, "tls.client": c.TLS.Client, "tls.http": c.TLS.HTTP,
+			"name": c.Name, "zone": c.Zone, "machine": c.Machine, "weight": c.Weight, "data_dir": c.DataDir, "tls.client": c.TLS.Client, "tls.http": c.TLS.HTTP,
 			"client.sentinel_names": c.SentinelNames, "cluster.key_families": c.KeyFamilies,
 			"[cluster]": c.Cluster, "[roles]": c.Roles, "[listen]": c.Listen, "[advertise]": c.Advertise, "[groups]": c.Groups,
 			"[client]": c.Client, "[http]": c.HTTP, "[storage]": c.Storage, "[migration]": c.Migration, "[memory]": c.Memory,

@@ -25,6 +25,9 @@ func (s *State) decide(tx Tx, d layout.Decision) (*State, *Refusal) {
 	if err := s.checkSets(d.Layout.Together); err != nil {
 		return nil, err
 	}
+	if err := version.Require("the setting machine", version.Machines, s.version); err != nil && d.Layout.HasMachines() {
+		return nil, refuse("%v", err)
+	}
 	to, err := s.decidedConfig(d)
 	if err != nil {
 		return nil, err

@@ -191,3 +191,22 @@ func TestRescueAdoptsSetsAtAReplicaThatMissedTheUpgrade(t *testing.T) {
 		t.Errorf("the sets are %v", got)
 	}
 }
+
+func TestMachinesWaitForTheirVersion(t *testing.T) {
+	r := automatic(t)
+	d := r.decision()
+	d.Layout.Hosts = map[string]layout.Host{"host": {ID: "id", Machine: "machine"}}
+	r.reject(t, d, "machine")
+
+	// A replica that missed the upgrade still adopts such a layout.
+	plan, err := r.state.Rescue(nil, Evidence{Layout: d.Layout, Heard: map[shard.GID]uint64{1001: 1, 1002: 1, 1003: 1}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range plan.Commands {
+		r.accept(t, c)
+	}
+	if !r.state.layout.HasMachines() {
+		t.Errorf("the hosts are %v", r.state.layout.Hosts)
+	}
+}

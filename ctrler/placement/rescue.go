@@ -82,6 +82,9 @@ func (s *State) Rescue(tail []Command, e Evidence) (Rescue, error) {
 		if len(e.Layout.Together) > 0 {
 			plan.Commands = append(plan.Commands, Upgrade{version.Colocation})
 		}
+		if e.Layout.HasMachines() {
+			plan.Commands = append(plan.Commands, Upgrade{version.Machines})
+		}
 		plan.Commands = append(plan.Commands, Upgrade{version.AutomaticRoles}, layout.Decision{Layout: e.Layout, Adopt: true})
 	}
 	if e.Users.Num > s.users.Num { // or a removed user would come back

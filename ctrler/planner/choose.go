@@ -13,8 +13,7 @@ func (c *cluster) pick(g *group, from *host) *host {
 	if len(hosts) == 0 {
 		return nil
 	}
-	limit := c.zoneLimit(g)
-	crowding := func(h *host) int { return max(0, g.inZone(h, from)+1-limit) }
+	limit := c.limits(g)
 	roomy := func(h *host) bool { return h.headroom(h.added(g)) >= lowHeadroom }
 	return slices.MinFunc(hosts, func(a, b *host) int {
 		return cmp.Or(
@@ -23,7 +22,7 @@ func (c *cluster) pick(g *group, from *host) *host {
 			first(!a.full(), !b.full()),
 			first(!a.stalled, !b.stalled),
 			first(g.GID == 0 || roomy(a), g.GID == 0 || roomy(b)),
-			cmp.Compare(crowding(a), crowding(b)),
+			limit.crowding(g, a, from).compare(limit.crowding(g, b, from)),
 			first(g.GID == 0 && a.Seed, g.GID == 0 && b.Seed),
 			first(g.has(a, running), g.has(b, running)),
 			first(c.suits(a, g), c.suits(b, g)),
@@ -42,7 +41,8 @@ func (c *cluster) worst(g *group, hosts []*host) *host {
 			first(a.Auto, b.Auto),
 			first(!g.has(a, liveVoter), !g.has(b, liveVoter)),
 			first(a.low(), b.low()),
-			cmp.Compare(g.inZone(b, nil), g.inZone(a, nil)),
+			cmp.Compare(g.within((*host).zone, b, nil), g.within((*host).zone, a, nil)),
+			cmp.Compare(g.within((*host).machine, b, nil), g.within((*host).machine, a, nil)),
 			first(g.GID == 0 && !a.Seed, g.GID == 0 && !b.Seed),
 			compare(b.price(b.replicas), a.price(a.replicas)),
 			cmp.Compare(b.Name, a.Name))
@@ -107,21 +107,6 @@ func (c *cluster) noHost(g *group) string {
 		}
 	}
 	return fmt.Sprintf("it wants %s, and no spare automatic host is up; add a host", count(g.Voters, "voter"))
-}
-
-// zoneLimit returns how many of a group's voters one zone has to hold at most.
-func (c *cluster) zoneLimit(g *group) int {
-	return zoneLimit(filter(c.hosts, func(h *host) bool { return h.present() && (h.Auto || h.pinnedTo(g)) }), g.Voters)
-}
-
-// inZone counts a group's hosts in the zone of h, without one that goes.
-func (g *group) inZone(h, without *host) (n int) {
-	for _, other := range g.target {
-		if other != without && (other == h || h.Zone != "" && other.Zone == h.Zone) {
-			n++
-		}
-	}
-	return n
 }
 
 // overlap counts how often h already shares a group with g's hosts. Hosts with

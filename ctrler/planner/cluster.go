@@ -7,6 +7,7 @@ import (
 
 	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 )
 
 // cluster is the input, joined with the layout and the memory, while one plan is made.
@@ -65,6 +66,9 @@ func newCluster(in Input) *cluster {
 		}
 		if old, ok := in.Layout.Hosts[h.Name]; ok && h.Weight == 0 {
 			h.Host = old // It has not reported its settings yet.
+		}
+		if in.Version < version.Machines {
+			h.Machine = "" // The layout cannot store it yet.
 		}
 		if h.Roles = slices.Sorted(slices.Values(h.Roles)); h.Auto {
 			h.Roles = nil
@@ -181,13 +185,6 @@ func (h *host) weight() float64 {
 	return 1
 }
 
-func (h *host) zone() string {
-	if h.Zone == "" {
-		return "\x00" + h.Name
-	}
-	return h.Zone
-}
-
 func (h *host) pinnedTo(g *group) bool { return !h.Auto && slices.Contains(h.Roles, g.GID) }
 
 // autoHosts returns the automatic hosts that are present.
@@ -260,7 +257,7 @@ func (c *cluster) unready(g *group) string {
 }
 
 // describe returns what the layout keeps of the hosts, so that a later leader knows
-// the zone and roles of a silent one.
+// the zone, machine and roles of a silent one.
 func (c *cluster) describe() map[string]layout.Host {
 	hosts := map[string]layout.Host{}
 	for _, h := range c.hosts {

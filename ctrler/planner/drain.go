@@ -53,7 +53,7 @@ func DrainWarning(in Input, name string) string {
 		return ""
 	}
 	rest := filter(c.hosts, func(other *host) bool { return other != h && !other.gone && !other.draining })
-	zones := len(byZone(rest))
+	zones := len(byDomain(rest, (*host).zone))
 	if zones >= enough || slices.ContainsFunc(rest, func(other *host) bool { return other.Zone == h.Zone }) {
 		return ""
 	}

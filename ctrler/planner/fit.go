@@ -29,7 +29,7 @@ func (c *cluster) fit() fit {
 			hosts, f.groupsOf = append(hosts, h), append(f.groupsOf, groups)
 		}
 	}
-	share := shares(hosts, c.in.Replicas, zoneLimit(hosts, c.in.Replicas), whole)
+	share := shares(hosts, c.in.Replicas, lowestLimits(hosts, c.in.Replicas), whole)
 	f.shares = apply(hosts, func(h *host) float64 { return share[h] })
 	mean := 1 / float64(len(f.groups))
 	f.sizes = slices.Repeat([]float64{mean}, len(f.groups))

@@ -63,7 +63,7 @@ func (c *cluster) remember() {
 			h.gone = h.removed || c.overdue(m.Silent[h.Name]) || !c.uses(h) ||
 				c.in.Timing.ReplaceAfter > 0 && slices.Contains(c.in.Layout.Lost, h.Name)
 		} else {
-			fmt.Fprintln(&usable, h.Name, h.Auto, h.Zone, h.Weight, h.Roles)
+			fmt.Fprintln(&usable, h.Name, h.Auto, h.Zone, h.Machine, h.Weight, h.Roles)
 			if at, ok := old.Broken[h.Name]; ok && now-at < c.in.Timing.Rest { // A restart clears it sooner.
 				m.Broken[h.Name], h.broken = at, true
 			}

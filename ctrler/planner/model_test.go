@@ -239,7 +239,7 @@ func (m *model) deviation() (worst float64) {
 	for _, l := range m.in.Shards {
 		total += l.Bytes
 	}
-	for h, share := range shares(hosts, m.in.Replicas, zoneLimit(hosts, m.in.Replicas), whole) {
+	for h, share := range shares(hosts, m.in.Replicas, lowestLimits(hosts, m.in.Replicas), whole) {
 		worst = max(worst, math.Abs(float64(m.held(h.Name))/(share*float64(total))-1))
 	}
 	return worst

@@ -12,12 +12,13 @@ import (
 
 	"shardkv/ctrler/planner/affinity"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 )
 
 // TestScenarios runs the files in testdata. Their commands:
 //
-//	cluster [shards=] [replicas=] [min-groups=] [ring]   begin anew
-//	host NAME... [zone=] [weight=] [max=] [free=MiB] [short=] [seed=] [roles=(GID,...)] [auto]
+//	cluster [shards=] [replicas=] [min-groups=] [version=] [ring]   begin anew
+//	host NAME... [zone=] [machine=] [weight=] [max=] [free=MiB] [short=] [seed=] [roles=(GID,...)] [auto]
 //	pinned NAME... gid=    a group that has formed on hosts with its role
 //	down NAME..., up NAME..., remove NAME..., leave gid=, pause, resume, new-leader
 //	permits [NAME...]      the hosts that hold one
@@ -43,6 +44,7 @@ func TestScenarios(t *testing.T) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "cluster" {
 				m = newModel(t, number(t, d, "shards", 48), number(t, d, "replicas", 3))
+				m.in.Version = version.Cluster(number(t, d, "version", int(version.Latest)))
 				m.in.Ring = d.HasArg("ring")
 				m.in.MinGroups = number(t, d, "min-groups", 0)
 				return ""
@@ -188,6 +190,7 @@ func (m *model) configure(t *testing.T, d *datadriven.TestData, name string) {
 		h = m.add(name, "", 1)
 	}
 	d.MaybeScanArgs(t, "zone", &h.Zone)
+	d.MaybeScanArgs(t, "machine", &h.Machine)
 	d.MaybeScanArgs(t, "weight", &h.Weight)
 	d.MaybeScanArgs(t, "max", &h.MaxReplicas)
 	d.MaybeScanArgs(t, "short", &h.Short)

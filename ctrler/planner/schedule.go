@@ -209,7 +209,9 @@ func (s *scheduler) record() {
 	}
 	slices.Sort(l.Leaving)
 	l.Lost = hostNames(filter(s.hosts, func(h *host) bool { return h.gone && !h.removed && s.uses(h) }))
-	sameHost := func(a, b layout.Host) bool { return a.Weight == b.Weight && a.Zone == b.Zone && a.Auto == b.Auto }
+	sameHost := func(a, b layout.Host) bool {
+		return a.Weight == b.Weight && a.Zone == b.Zone && a.Machine == b.Machine && a.Auto == b.Auto
+	}
 	if !s.in.Ring && !(maps.EqualFunc(old.Groups, l.Groups, slices.Equal) && maps.EqualFunc(old.Hosts, l.Hosts, sameHost)) {
 		l.Filling = true
 	}

@@ -46,7 +46,7 @@ func (c *cluster) aim() {
 func (c *cluster) apportion() {
 	hosts, groups := c.autoHosts(), max(1, len(filter(c.groups, (*group).stays)), c.wantedGroups(c.autoHosts()).groups)+c.extra
 	most := func(h *host) float64 { return min(1, float64(h.MaxReplicas)/float64(groups)) }
-	for h, share := range shares(hosts, c.in.Replicas, zoneLimit(hosts, c.in.Replicas), most) {
+	for h, share := range shares(hosts, c.in.Replicas, lowestLimits(hosts, c.in.Replicas), most) {
 		h.share = share
 	}
 	for _, g := range c.groups {
@@ -186,28 +186,28 @@ func (c *cluster) drain(g *group) {
 	}
 }
 
-// spread moves voters out of a zone that has more than it needs to, and the ctrler's
+// spread moves voters out of a zone or machine that has more than it needs to, and the ctrler's
 // to seeds: a seed that holds the cluster's state keeps a second cluster from forming.
 func (c *cluster) spread(g *group) {
 	if g.leaving || slices.ContainsFunc(g.target, func(h *host) bool { return !h.live }) {
 		return
 	}
-	limit := c.zoneLimit(g)
+	limit := c.limits(g)
 	for range g.target {
-		crowded := filter(g.target, func(h *host) bool { return h.Auto && g.inZone(h, nil) > limit })
+		crowded := filter(g.target, func(h *host) bool { return h.Auto && limit.crowding(g, h, h) != crowding{} })
 		if len(crowded) == 0 {
 			break
 		}
 		from := c.worst(g, crowded)
-		if to := c.pick(g, from); to != nil && c.suits(to, g) && g.inZone(to, from) < limit {
-			c.move(g, from, to, settled, fmt.Sprintf("zone %s has %d of its %d voters", from.Zone, g.inZone(from, nil), len(g.target)))
+		if to := c.pick(g, from); to != nil && c.suits(to, g) && limit.crowding(g, to, from).compare(limit.crowding(g, from, from)) < 0 {
+			c.move(g, from, to, settled, limit.whyCrowded(g, from))
 		}
 	}
 	for _, from := range g.target {
 		if g.GID != 0 || !from.Auto || from.Seed {
 			continue
 		}
-		if to := c.pick(g, from); to != nil && to.Seed && c.suits(to, g) && g.inZone(to, from) < limit {
+		if to := c.pick(g, from); to != nil && to.Seed && c.suits(to, g) && limit.crowding(g, to, from) == (crowding{}) {
 			c.move(g, from, to, settled, "gossip.join names "+to.Name)
 		}
 	}
@@ -248,7 +248,7 @@ func (c *cluster) movable(from, to *host) *group {
 	groups := filter(c.groups, func(g *group) bool {
 		return g.counts() > 0 && (g.known || !g.formed) && slices.Contains(g.target, from) && c.accepts(to, g) && c.suits(to, g) &&
 			!slices.ContainsFunc(g.target, func(h *host) bool { return !h.live }) &&
-			(to.zone() == from.zone() || g.inZone(to, from) < c.zoneLimit(g))
+			c.limits(g).keepsSpread(g, from, to)
 	})
 	if len(groups) == 0 {
 		return nil

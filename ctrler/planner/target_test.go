@@ -146,9 +146,9 @@ func TestShares(t *testing.T) {
 	} {
 		var hosts []*host
 		for i, weight := range c.weights {
-			hosts = append(hosts, &host{Host: Host{Host: layout.Host{Zone: c.zones[i : i+1], Weight: weight}}})
+			hosts = append(hosts, &host{Host: Host{Name: fmt.Sprint(i), Host: layout.Host{Zone: c.zones[i : i+1], Weight: weight}}})
 		}
-		got := shares(hosts, 3, zoneLimit(hosts, 3), whole)
+		got := shares(hosts, 3, lowestLimits(hosts, 3), whole)
 		for i, h := range hosts {
 			if compare(got[h], c.want[i]) != 0 {
 				t.Errorf("%+v: host %d gets %g", c, i, got[h])

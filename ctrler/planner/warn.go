@@ -28,8 +28,10 @@ func (c *cluster) warn() {
 		case most < c.in.MinGroups:
 			say("cluster.min_groups is %d, but the number of shards or roles.max_replicas allows only %s", c.in.MinGroups, count(most, "group"))
 		}
-		spread, anywhere := shares(hosts, voters, zoneLimit(hosts, voters), whole), shares(hosts, voters, voters, whole)
-		for _, zone := range byZone(hosts) {
+		limit := lowestLimits(hosts, voters)
+		spread := shares(hosts, voters, limit, whole)
+		anywhere := shares(hosts, voters, limits{zone: voters, machine: limit.machine}, whole)
+		for _, zone := range byDomain(hosts, (*host).zone) {
 			if h := zone[0]; h.Zone != "" && spread[h] > 1.25*anywhere[h] {
 				say("zone %s limits the capacity: to spread the voters, %s holds %.1f times its share; add hosts to that zone",
 					h.Zone, h.Name, spread[h]/anywhere[h])

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ func (c *command) members() *ucli.Command {
 }
 
 func membersText(members []api.Member) string {
-	t := newTable("NODE", "STATE", "ZONE", ">WEIGHT", "ROLES", "CLIENT", "PEER", "GOSSIP", "HTTP", "VERSION", ">DISK USED", ">DISK FREE")
+	t := newTable("NODE", "STATE", "MACHINE", "ZONE", ">WEIGHT", "ROLES", "CLIENT", "PEER", "GOSSIP", "HTTP", "VERSION", ">DISK USED", ">DISK FREE")
 	up, placed := 0, false
 	for _, m := range members {
 		if m.Alive {
@@ -31,12 +32,15 @@ func membersText(members []api.Member) string {
 		}
 		noDisk := m.DiskUsed+m.DiskFree == 0
 		placed = placed || m.Zone != "" || weight != 1
-		t.row(m.Node, state, cmp.Or(m.Zone, "-"), fmt.Sprint(weight), roles(m), cmp.Or(m.Client, "?"), cmp.Or(m.Peer, "?"), cmp.Or(m.Gossip, "?"), cmp.Or(m.HTTP, "?"), cmp.Or(m.Version, "?"),
+		t.row(m.Node, state, cmp.Or(m.Machine, "-"), cmp.Or(m.Zone, "-"), fmt.Sprint(weight), roles(m), cmp.Or(m.Client, "?"), cmp.Or(m.Peer, "?"), cmp.Or(m.Gossip, "?"), cmp.Or(m.HTTP, "?"), cmp.Or(m.Version, "?"),
 			orUnknown(size(m.DiskUsed), noDisk), orUnknown(size(m.DiskFree), noDisk))
 	}
-	t.total("total", fmt.Sprintf("%d of %d up", up, len(members)), "", "", "", "", "", "", "", "", "", "")
+	t.total("total", fmt.Sprintf("%d of %d up", up, len(members)), "", "", "", "", "", "", "", "", "", "", "")
 	if !placed {
-		t.dropColumns(2, 4)
+		t.dropColumns(3, 5)
+	}
+	if !slices.ContainsFunc(members, func(m api.Member) bool { return m.Machine != "" }) {
+		t.dropColumns(2, 3)
 	}
 	return t.String()
 }

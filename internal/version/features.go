@@ -64,6 +64,7 @@ const (
 	CheckedWalks     = V9 // A commit does not check what a script found by walking the keys.
 	ClockOffset      = V9 // Log time that is ahead of the clocks stops until they catch up.
 	LogConflicts     = V9 // Replicas compare their logs only by index and term.
+	Machines         = V9 // The planner does not know which nodes share a machine.
 	NumberedMessages = V9 // A node cannot tell that it has missed published messages.
 	PipelineOrder    = V9 // A pipeline's writes to several groups are ordered only by slower means.
 	SeededUsers      = V9 // A user with `stored` is a user of the file.

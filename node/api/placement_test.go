@@ -90,3 +90,23 @@ func TestZoneWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestMachineWarnings(t *testing.T) {
+	// Each letter is the machine of a host: upper case for a voter, lower case for none.
+	for hosts, want := range map[string]string{
+		"ABCab": "",
+		"AAA":   "the loss of machine a would stop the ctrler: the hosts that are up span 1 machine; run hosts on 3",
+		"ABBa":  "the loss of machine b would stop the ctrler: the hosts that are up span 2 machines; run hosts on 3",
+		"ABBc":  "the loss of machine b would stop the ctrler: move a replica to a host on another machine",
+	} {
+		s := Status{Cluster: ClusterInfo{ID: "id", CtrlerReplicas: 3}, Ctrler: Ctrler{Leader: "0"}}
+		for i, letter := range hosts {
+			name := string(rune('0' + i))
+			s.Members = append(s.Members, Member{Node: name, Alive: true, Machine: strings.ToLower(string(letter))})
+			s.Ctrler.Servers = append(s.Ctrler.Servers, Server{Node: name, Alive: true, Voter: letter < 'a'})
+		}
+		if s.Diagnose(time.Now()); strings.Join(s.Warnings, "\n") != want {
+			t.Errorf("%s: warnings %q, want %q", hosts, s.Warnings, want)
+		}
+	}
+}

@@ -118,6 +118,7 @@ type Member struct {
 	HasPassword *bool `json:"has_password,omitempty"` // nil: it does not answer, or is too old to tell
 
 	Zone     string  `json:"zone"` // "" = none
+	Machine  string  `json:"machine,omitempty"`
 	Weight   float64 `json:"weight"`
 	Auto     bool    `json:"auto,omitempty"` // roles.auto: Ctrler and Groups are what it holds at present
 	Draining bool    `json:"draining,omitempty"`

@@ -8,55 +8,68 @@ import (
 	"shardkv/internal/adminapi"
 )
 
-// fragileZones names the zones without which a Raft group has no majority.
-func (s *Status) fragileZones() []string {
-	var groups alike[string] // by zone
+// failureDomain is a kind of set of hosts that may fail together.
+type failureDomain struct {
+	noun        string
+	preposition string
+	of          func(Member) string // "" if the host shares it with nobody
+}
+
+// fragileDomains names the zones and machines without which a Raft group has no majority.
+func (s *Status) fragileDomains() []string {
+	return slices.Concat(
+		s.fragile(failureDomain{"zone", "in", func(m Member) string { return m.Zone }}),
+		s.fragile(failureDomain{"machine", "on", func(m Member) string { return m.Machine }}))
+}
+
+func (s *Status) fragile(d failureDomain) []string {
+	var groups alike[string] // by domain
 	s.eachRaft(func(gid uint32, _ int, servers []Server) {
 		if s.Drained(gid) {
 			return
 		}
 		votes := map[string]int{}
 		for _, r := range servers {
-			if m := s.member(r.Node); r.Voter && m != nil && m.Zone != "" {
-				votes[m.Zone]++
+			if m := s.member(r.Node); r.Voter && m != nil && d.of(*m) != "" {
+				votes[d.of(*m)]++
 			}
 		}
 		_, all := CountVoters(servers)
-		for _, zone := range slices.Sorted(maps.Keys(votes)) {
-			if all-votes[zone] <= all/2 {
-				groups.add(zone, GroupName(gid))
+		for _, name := range slices.Sorted(maps.Keys(votes)) {
+			if all-votes[name] <= all/2 {
+				groups.add(name, GroupName(gid))
 			}
 		}
 	})
 	var out []string
-	for _, zone := range groups.order {
-		out = append(out, fmt.Sprintf("the loss of zone %s would stop %s: %s", zone, named(groups.names[zone]), s.spreadVoters()))
+	for _, name := range groups.order {
+		out = append(out, fmt.Sprintf("the loss of %s %s would stop %s: %s", d.noun, name, named(groups.names[name]), s.spreadVoters(d)))
 	}
 	return out
 }
 
-// spreadVoters says how a group comes to survive the loss of any zone.
-func (s *Status) spreadVoters() string {
+// spreadVoters says how a group comes to survive the loss of any domain of a kind.
+func (s *Status) spreadVoters(d failureDomain) string {
 	const enough = 3
-	zones := map[[2]string]bool{}
+	domains := map[[2]string]bool{}
 	for _, m := range s.Members {
-		if m.Alive && m.Zone == "" {
-			zones[[2]string{"", m.Node}] = true // It shares a zone with nobody.
+		if m.Alive && d.of(m) == "" {
+			domains[[2]string{"", m.Node}] = true
 		} else if m.Alive {
-			zones[[2]string{m.Zone}] = true
+			domains[[2]string{d.of(m)}] = true
 		}
 	}
 	switch {
-	case len(zones) < enough:
-		return fmt.Sprintf("the hosts that are up span %s; run hosts in %d", plural(len(zones), "zone", "zones"), enough)
+	case len(domains) < enough:
+		return fmt.Sprintf("the hosts that are up span %s; run hosts %s %d", plural(len(domains), d.noun, d.noun+"s"), d.preposition, enough)
 	case s.RebalancePaused && s.automatic():
 		return "the planner spreads the voters once it is resumed"
 	case slices.ContainsFunc(s.Plan, func(step adminapi.Step) bool { return step.Kind == "replica" }):
 		return "the planner is moving replicas; look again when the plan is empty"
 	case s.automatic():
-		return "give the other zones automatic hosts with room, or move a replica that explicit roles pin"
+		return "give the other " + d.noun + "s automatic hosts with room, or move a replica that explicit roles pin"
 	}
-	return "move a replica to a host in another zone"
+	return "move a replica to a host " + d.preposition + " another " + d.noun
 }
 
 // automatic says whether any node has automatic roles.

@@ -37,6 +37,7 @@ func (c Config) complete(h Host) (Config, []Fault) {
 	}
 	j.name("name", c.Name)
 	j.name("zone", c.Zone)
+	j.label("machine", c.Machine, maxMachine)
 	j.check("weight", c.Weight == 0 || c.Weight >= minWeight && c.Weight <= maxWeight, "%v is no weight: want %v to %.0f", c.Weight, minWeight, maxWeight)
 	j.check("data_dir", c.DataDir != "", "empty: want the path of a directory")
 	j.check("data_dir", !strings.ContainsRune(c.DataDir, 0), "holds a zero byte: want the path of a directory")
@@ -166,8 +167,10 @@ func (j *judge) size(key string, n, least, most int64) {
 	j.check(key, n <= most, "%s is too much: want %s or less", Size(n), Size(most))
 }
 
-func (j *judge) name(key, name string) {
-	j.check(key, len(name) <= MaxName, "%d bytes long: want %d or fewer", len(name), MaxName)
+func (j *judge) name(key, name string) { j.label(key, name, MaxName) }
+
+func (j *judge) label(key, name string, most int) {
+	j.check(key, len(name) <= most, "%d bytes long: want %d or fewer", len(name), most)
 	bad := func(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }
 	j.check(key, strings.IndexFunc(name, bad) < 0, "%q holds an unprintable character", clip(name))
 	j.check(key, strings.TrimSpace(name) == name, "%q begins or ends with a space", clip(name))

@@ -38,6 +38,7 @@ const (
 
 	mostClients      = 1_000_000
 	maxSentinelNames = 64
+	maxMachine       = 253      // bytes, as in a DNS name
 	maxFile          = 64 << 10 // bytes of a configuration file
 )
 
@@ -47,6 +48,7 @@ type Config struct {
 	DataDir   string     // holds everything the node keeps; created if absent
 	LogLevel  slog.Level // debug, info, warn or error
 	Zone      string     // hosts of one zone may fail together; up to MaxName bytes, "" = none
+	Machine   string     // nodes of one machine fail together; up to maxMachine bytes, "" = none
 	Weight    float64    // this host's share of the replicas beside the others'; 0 = 1
 	Cluster   Cluster
 	Roles     Roles

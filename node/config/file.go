@@ -153,6 +153,7 @@ var keys = map[string]func(*Config, any) string{
 	"name":      text(func(c *Config) *string { return &c.Name }),
 	"data_dir":  text(func(c *Config) *string { return &c.DataDir }),
 	"zone":      text(func(c *Config) *string { return &c.Zone }),
+	"machine":   text(func(c *Config) *string { return &c.Machine }),
 	"weight":    weight,
 	"log_level": logLevel(func(c *Config) *slog.Level { return &c.LogLevel }),
 

@@ -11,16 +11,17 @@ import (
 )
 
 const (
-	layoutVersion  = 1
-	layoutWithSets = 2 // since cluster version 6
+	layoutVersion      = 1
+	layoutWithSets     = 2 // since cluster version 6
+	layoutWithMachines = 3 // since cluster version 9; it may have no sets
 )
 
 // Append appends the encoding that Read reads; equal layouts have equal encodings.
 func (l Layout) Append(b []byte) []byte {
-	if len(l.Together) == 0 {
-		b = append(b, layoutVersion)
-	} else {
-		b = appendSets(append(b, layoutWithSets), l.Together)
+	format := l.format()
+	b = append(b, format)
+	if format >= layoutWithSets {
+		b = appendSets(b, l.Together)
 	}
 	b = wire.AppendUvarints(b, l.Num, uint64(len(l.Groups)))
 	for _, gid := range slices.Sorted(maps.Keys(l.Groups)) {
@@ -29,16 +30,31 @@ func (l Layout) Append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(l.Hosts)))
 	for _, name := range slices.Sorted(maps.Keys(l.Hosts)) {
 		b = l.Hosts[name].append(wire.AppendString(b, name))
+		if format >= layoutWithMachines {
+			b = wire.AppendString(b, l.Hosts[name].Machine)
+		}
 	}
 	b = wire.AppendStrings(wire.AppendStrings(b, l.Draining), l.Lost)
 	b = shard.AppendGIDs(shard.AppendGIDs(b, l.Leaving), l.Retired)
 	return wire.AppendBool(wire.AppendBool(wire.AppendBool(b, l.Paused), l.Filling), l.ByTraffic)
 }
 
+// format returns the oldest format that can hold the layout.
+func (l Layout) format() byte {
+	switch {
+	case l.HasMachines():
+		return layoutWithMachines
+	case len(l.Together) > 0:
+		return layoutWithSets
+	}
+	return layoutVersion
+}
+
 // Read reads what Layout.Append wrote.
 func Read(r *wire.Reader) Layout {
 	var sets [][]shard.ID
-	if r.VersionUpTo(layoutWithSets, "layout") == layoutWithSets {
+	format := r.VersionUpTo(layoutWithMachines, "layout")
+	if format >= layoutWithSets {
 		sets = readSets(r)
 	}
 	l := Layout{Num: r.Uvarint(), Groups: map[shard.GID][]string{}, Hosts: map[string]Host{}, Together: sets}
@@ -48,10 +64,17 @@ func Read(r *wire.Reader) Layout {
 	}
 	for range r.Count(8) {
 		name := r.String()
-		l.Hosts[name] = readHost(r)
+		h := readHost(r)
+		if format >= layoutWithMachines {
+			h.Machine = r.String()
+		}
+		l.Hosts[name] = h
 	}
 	l.Draining, l.Lost, l.Leaving, l.Retired = r.Strings(), r.Strings(), shard.ReadGIDs(r), shard.ReadGIDs(r)
 	l.Paused, l.Filling, l.ByTraffic = r.Bool(), r.Bool(), r.Bool()
+	if format != l.format() {
+		r.Fail("a layout of format %d lacks what that format adds", format)
+	}
 	return l
 }
 
@@ -67,14 +90,13 @@ func appendSets(b []byte, sets [][]shard.ID) []byte {
 }
 
 func readSets(r *wire.Reader) [][]shard.ID {
-	sets := make([][]shard.ID, r.Count(1))
-	if len(sets) == 0 {
-		r.Fail("no sets of shards")
-	}
-	for i := range sets {
+	var sets [][]shard.ID
+	for range r.Count(1) {
+		var set []shard.ID
 		for range r.Count(1) {
-			sets[i] = append(sets[i], shard.ReadID(r))
+			set = append(set, shard.ReadID(r))
 		}
+		sets = append(sets, set)
 	}
 	return sets
 }

@@ -40,11 +40,22 @@ type Layout struct {
 type Host struct {
 	ID          string // node id
 	Zone        string // "": it shares a zone with nobody
+	Machine     string `json:",omitempty"` // "": likewise. Since cluster version 9.
 	Weight      float64
 	Auto        bool        // roles.auto; otherwise it is pinned to Roles
 	Roles       []shard.GID // of a pinned host, 0 being the ctrler
 	MaxReplicas int         // of an automatic host, not counting the ctrler's
 	Seed        bool        // gossip.join names it
+}
+
+// HasMachines says whether any host names its machine.
+func (l Layout) HasMachines() bool {
+	for _, name := range slices.Sorted(maps.Keys(l.Hosts)) {
+		if l.Hosts[name].Machine != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // Decision is the ctrler's command that replaces the layout. All of it happens or none.

@@ -88,6 +88,7 @@ func (v view) addPlan(s *api.Status, p planning) {
 		m := &s.Members[i]
 		h := v.host(m.ID, p.layout.Hosts[m.Node])
 		m.Zone, m.Weight, m.Auto, m.Draining = h.Zone, cmp.Or(h.Weight, 1), h.Auto, slices.Contains(p.layout.Draining, m.Node)
+		m.Machine = h.Machine
 		if !m.Alive {
 			m.ReplaceIn = p.replaceIn[m.Node]
 		}
@@ -100,9 +101,9 @@ func (v view) addPlan(s *api.Status, p planning) {
 // host returns the newest that is known of a node's settings.
 func (v view) host(id string, logged layout.Host) hostinfo.Host {
 	if id == v.id.Node() {
-		return hostinfo.Host{Auto: v.cfg.Roles.Auto, Zone: v.cfg.Zone, Weight: v.cfg.Weight}
+		return hostinfo.Host{Auto: v.cfg.Roles.Auto, Zone: v.cfg.Zone, Machine: v.cfg.Machine, Weight: v.cfg.Weight}
 	}
-	return cmp.Or(v.reports[id].Host, v.peers.Table().Nodes[id].Report.Host, hostinfo.Host{Auto: logged.Auto, Zone: logged.Zone, Weight: logged.Weight})
+	return cmp.Or(v.reports[id].Host, v.peers.Table().Nodes[id].Report.Host, hostinfo.Host{Auto: logged.Auto, Zone: logged.Zone, Machine: logged.Machine, Weight: logged.Weight})
 }
 
 // forgetReplaced takes from a dead automatic node the groups that no longer count it.

@@ -72,7 +72,7 @@ func anyAutomatic(t *topology.Table) bool {
 func hostOf(r topology.Report) planner.Host {
 	h := planner.Host{
 		Name: r.Name, Free: r.Host.Free, MinFree: r.Host.MinFree, Short: r.Host.Short, Holds: slices.Clone(r.Withdrawn),
-		Host: layout.Host{ID: r.Node, Zone: r.Host.Zone, Weight: r.Host.Weight, Auto: r.Host.Auto, MaxReplicas: r.Host.MaxReplicas, Seed: r.Host.Seed},
+		Host: layout.Host{ID: r.Node, Zone: r.Host.Zone, Machine: r.Host.Machine, Weight: r.Host.Weight, Auto: r.Host.Auto, MaxReplicas: r.Host.MaxReplicas, Seed: r.Host.Seed},
 	}
 	for _, replica := range r.Replicas {
 		h.Holds = append(h.Holds, replica.GID)

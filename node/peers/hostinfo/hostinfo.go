@@ -22,6 +22,7 @@ type Host struct {
 	MinFree   int64  // bytes below which its disk is short
 	MaxGroups int    // cluster.max_groups
 	Sentinel  string // advertise.sentinel
+	Machine   string // since cluster version 9
 }
 
 // Append appends the encoding that Read reads.
@@ -62,24 +63,31 @@ func (h *Host) ReadV4(r *wire.Reader) {
 
 // AppendV5 appends the fields from version 5 on, up to the last that is set. They follow those of version 4, and end a report.
 func (h Host) AppendV5(b []byte) []byte {
-	if h.Sentinel != "" {
-		return wire.AppendString(wire.AppendUvarints(b, uint64(h.MaxGroups)), h.Sentinel)
+	if h.MaxGroups != 0 || h.Sentinel != "" || h.Machine != "" {
+		b = wire.AppendUvarints(b, uint64(h.MaxGroups))
 	}
-	if h.MaxGroups == 0 {
-		return b
+	if h.Sentinel != "" || h.Machine != "" {
+		b = wire.AppendString(b, h.Sentinel)
 	}
-	return wire.AppendUvarints(b, uint64(h.MaxGroups))
+	if h.Machine != "" {
+		b = wire.AppendString(b, h.Machine)
+	}
+	return b
 }
 
 // ReadV5 reads what AppendV5 wrote.
 func (h *Host) ReadV5(r *wire.Reader) {
 	h.MaxGroups = r.Int(math.MaxInt32)
+	lastIsSet := h.MaxGroups != 0
 	if r.Len() > 0 {
 		h.Sentinel = r.String()
-		if h.Sentinel == "" {
-			r.Fail("empty sentinel address")
-		}
-	} else if h.MaxGroups == 0 {
-		r.Fail("max_groups 0")
+		lastIsSet = h.Sentinel != ""
+	}
+	if r.Len() > 0 {
+		h.Machine = r.String()
+		lastIsSet = h.Machine != ""
+	}
+	if !lastIsSet {
+		r.Fail("the last field of a host is empty")
 	}
 }

@@ -45,8 +45,36 @@ func (w *world) join() *host {
 	if w.zones > 0 {
 		h.Zone = fmt.Sprint("z", (len(w.hosts)+w.rng.IntN(4)/3)%w.zones)
 	}
+	w.schedule(h)
 	w.hosts = append(w.hosts, h)
 	return h
+}
+
+// schedule puts a host that is about to start on any machine of its zone, as Kubernetes may.
+func (w *world) schedule(h *host) {
+	if w.machines == 0 {
+		return
+	}
+	machine := fmt.Sprint(h.Zone, "m", w.rng.IntN(w.machines))
+	if h.Machine != "" && h.Machine != machine {
+		w.note("other machine", h.name, machine)
+	}
+	h.Machine = machine
+}
+
+// checkMachines fails if one machine has most of a group's voters, and another in its zone could take one.
+func (w *world) checkMachines(gid shard.GID, g *group) {
+	on := func(h *host) int { return g.count(func(s *server) bool { return s.host.Machine == h.Machine }) }
+	for _, s := range g.servers {
+		if w.machines == 0 || on(s.host) <= max(1, len(g.servers)-2) {
+			continue
+		}
+		for _, h := range w.hosts {
+			if h.up && h.Auto && len(h.replicas) < w.maxReplicas && h.Zone == s.host.Zone && on(h) == 0 {
+				w.fail("MACHINES: group %d rests with %d voters on %s although %s has room", gid, on(s.host), s.host.Machine, h.Machine)
+			}
+		}
+	}
 }
 
 // crash stops a host. Its restart opens every replica on its disk.

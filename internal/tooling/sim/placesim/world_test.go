@@ -69,7 +69,7 @@ func (r *trial) fail(format string, args ...any) {
 
 func TestSeeds(t *testing.T) {
 	eachSeed(t, testsize.SimSeeds(t, 4, 24), []string{
-		"join", "crash", "death", "wipe", "partition", "zone outage", "conversion", "count change", "pause",
+		"join", "crash", "death", "wipe", "partition", "zone outage", "other machine", "conversion", "count change", "pause",
 		"drain", "drain refused", "drain cancelled", "drained", "group created", "group retired", "shards moved", "moved for load",
 		"swap", "swap interrupted", "handover", "replica deleted", "replica reopened",
 		"disk filled", "snapshot refused", "rest with a full disk",
@@ -80,6 +80,7 @@ type world struct {
 	*trial
 	zones, voters, maxReplicas int
 	maxGroups                  int
+	machines                   int // in each zone; with 0, no host names one
 	quiet, smallDisks          bool
 
 	hosts  []*host
@@ -115,6 +116,7 @@ func newWorld(r *trial) *world {
 	w.apply(placement.CreateCluster{Cluster: placement.Cluster{ID: "c", Shards: shards, Placement: rule, CtrlerReplicas: 3, GroupReplicas: w.voters}})
 	w.apply(placement.Upgrade{To: version.Latest})
 	w.smallDisks = r.chance(40)
+	w.machines = []int{0, 0, 2, 3}[r.seed%4]
 	pinned := r.chance(30)
 	var founders []*host
 	for i := range max(3, w.voters) {
@@ -190,6 +192,7 @@ func (w *world) disturb() {
 	case n < 14 && h.up:
 		w.note("crash", h.name)
 		w.crash(h)
+		w.schedule(h)
 	case n < 50:
 		h.up = !h.dead
 	case n < 52 && w.expendable(h):
@@ -298,6 +301,9 @@ func (w *world) checkRest() {
 			if h.up && h.Auto && len(h.replicas) < w.maxReplicas {
 				zones[h.Zone] = true
 			}
+		}
+		if !pinned {
+			w.checkMachines(gid, g)
 		}
 		for zone := range zones {
 			if most := slices.Max(slices.Collect(maps.Values(perZone))); !pinned && perZone[zone] == 0 && 2*most > live && most > 1 && (live == 3 || most > 3) {
