@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"regexp"
@@ -14,18 +15,17 @@ import (
 
 	"shardkv/internal/adminapi"
 	"shardkv/internal/base/wake"
+	"shardkv/internal/kubernetes"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"
 )
 
 const (
-	// minPods is the smallest StatefulSet that its other pods are drained into.
-	minPods = 3
 	// brokenAfter is how long a node may fail to answer before it stops without a permit.
 	brokenAfter = 30 * time.Second
-	// deletedAfter is how many polls in a row the API must refuse the pod's service account. It was then
-	// deleted with the StatefulSet, as by kubectl delete -f, and the pods that have stopped will not return.
+	// deletedAfter is how many polls in a row the API must refuse the pod's service account. If the Service is
+	// gone too, all was deleted, as by kubectl delete -f, and the pods that have stopped will not return.
 	deletedAfter = 60
 )
 
@@ -36,11 +36,16 @@ func (c *command) nodePreStop() *ucli.Command {
 		Name:  "pre-stop",
 		Usage: "the preStop hook of a Kubernetes pod: drain its node if the StatefulSet has shrunk, or else wait for ok-to-stop",
 		Flags: []ucli.Flag{
-			&ucli.StringFlag{Name: "service-account", Usage: "`DIR` with the pod's token, ca.crt and namespace", Value: "/var/run/secrets/kubernetes.io/serviceaccount"},
+			serviceAccountFlag(),
+			&ucli.StringFlag{Name: "peer-service", Usage: "DNS `NAME` of the pods' headless Service, which shows that the cluster still exists", Sources: ucli.EnvVars("SHARDKV_PEER_SERVICE")},
 		},
 		Before: arity(0, 0),
 		Action: c.preStop,
 	}
+}
+
+func serviceAccountFlag() ucli.Flag {
+	return &ucli.StringFlag{Name: "service-account", Usage: "`DIR` with the pod's token, ca.crt and namespace", Value: "/var/run/secrets/kubernetes.io/serviceaccount"}
 }
 
 // stoppingPod is the state of one run of pre-stop.
@@ -50,7 +55,7 @@ type stoppingPod struct {
 	ordinal     int
 	surplus     bool // the StatefulSet has shrunk below it
 	draining    bool // this command has started its drain, or found it under way
-	refused     int  // polls in a row that ended in errNoAccount
+	refused     int  // polls in a row that ended in kubernetes.ErrRefused
 }
 
 // preStop has no timeout, since Kubernetes ends it with the pod's grace period.
@@ -65,22 +70,22 @@ func (c *command) preStop(ctx context.Context, cmd *ucli.Command) error {
 	pod := stoppingPod{name: name, statefulSet: parts[1], ordinal: ordinal}
 	log := changeLog{out: c.stderr}
 	for answered := c.now(); ; {
-		set, err := getStatefulSet(ctx, cmd.String("service-account"), pod.statefulSet)
+		set, err := kubernetes.Client{Account: cmd.String("service-account")}.StatefulSet(ctx, pod.statefulSet)
 		pod.refused++
-		if !errors.Is(err, errNoAccount) {
+		if !errors.Is(err, kubernetes.ErrRefused) {
 			pod.refused = 0
 		}
 		doubt := ""
 		switch {
-		case pod.refused >= deletedAfter && !pod.draining:
+		case pod.refused >= deletedAfter && !pod.draining && !mayResolve(ctx, cmd.String("peer-service")):
 			return c.print(name + " may stop, since its service account is gone\n")
 		case err != nil:
-			doubt = fmt.Sprintf(" (the StatefulSet %s cannot be read: %v)", pod.statefulSet, err)
+			doubt = fmt.Sprintf(" (the StatefulSet %s: %v)", pod.statefulSet, err)
 			pod.surplus = pod.surplus && pod.draining // A doubt neither starts nor cancels a drain.
-		case set.replicas == 0:
+		case set.Replicas == 0:
 			return c.print(name + " may stop, since all pods do\n")
 		default:
-			pod.surplus = set.replicas >= minPods && ordinal >= set.firstOrdinal+set.replicas
+			pod.surplus = set.Replicas >= kubernetes.MinPods && ordinal >= set.FirstOrdinal+set.Replicas
 		}
 		state, done, err := pod.step(ctx, cmd)
 		switch {
@@ -98,6 +103,14 @@ func (c *command) preStop(ctx context.Context, cmd *ucli.Command) error {
 			return fmt.Errorf("interrupted: %s", state)
 		}
 	}
+}
+
+// mayResolve is false if there is no name, or if DNS says that it does not exist. The API also
+// refuses the tokens of a living cluster, such as after a change of its signing key.
+func mayResolve(ctx context.Context, name string) bool {
+	_, err := net.DefaultResolver.LookupHost(ctx, name)
+	failure, failed := errors.AsType[*net.DNSError](err)
+	return !failed || !failure.IsNotFound
 }
 
 // step does what the pod needs now, and says how far it is.

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
@@ -21,8 +23,10 @@ import (
 // mockPod is the Kubernetes API and the node, as the pod kv-3 sees them.
 type mockPod struct {
 	mu       sync.Mutex
-	answers  []string // of the API, as a status and a body; the last is repeated
-	refusals int      // of drains and permits, before one is accepted
+	answers  []string          // of the API, as a status and a body; the last is repeated
+	pods     map[string]string // its answers about the pods that exist
+	token    string
+	refusals int // of drains and permits, before one is accepted
 	unjoined bool
 	ending   bool // the namespace is being deleted; otherwise the pod may not read it
 	draining int  // status requests since the drain began, plus one
@@ -39,7 +43,12 @@ func (p *mockPod) start(t *testing.T) {
 	old := permitPoll
 	permitPoll = time.Millisecond
 	t.Cleanup(func() { permitPoll = old })
-	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	p.token = cmp.Or(p.token, "secret")
+	p.account = mockKubernetes(t, p.token, func(w http.ResponseWriter, r *http.Request) {
+		if pod, ok := strings.CutPrefix(r.URL.Path, "/api/v1/namespaces/test/pods/"); ok {
+			writeAnswer(w, cmp.Or(p.pods[pod], `404 {"kind":"Status","reason":"NotFound"}`))
+			return
+		}
 		if r.Method == http.MethodGet && r.URL.Path == "/api/v1/namespaces/test" {
 			if p.ending {
 				fmt.Fprint(w, `{"kind":"Namespace","metadata":{"deletionTimestamp":"2027-01-01T00:00:00Z"}}`)
@@ -48,32 +57,42 @@ func (p *mockPod) start(t *testing.T) {
 			}
 			return
 		}
-		if r.Method != http.MethodGet || r.URL.Path != "/apis/apps/v1/namespaces/test/statefulsets/kv" || r.Header.Get("Authorization") != "Bearer secret" {
+		if r.Method != http.MethodGet || r.URL.Path != "/apis/apps/v1/namespaces/test/statefulsets/kv" || r.Header.Get("Authorization") != "Bearer "+p.token {
 			t.Errorf("the API got %s %s with %v", r.Method, r.URL, r.Header)
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		var status int
-		fmt.Sscan(p.answers[0], &status)
-		w.WriteHeader(status)
-		fmt.Fprint(w, p.answers[0][4:])
+		writeAnswer(w, p.answers[0])
 		p.answers = p.answers[min(1, len(p.answers)-1):]
-	}))
-	t.Cleanup(server.Close)
+	})
 	p.node = httptest.NewServer(p)
 	t.Cleanup(p.node.Close)
-	p.account = t.TempDir()
+	t.Setenv("SHARDKV_NAME", "kv-3")
+	t.Setenv("SHARDKV_ADDR", p.node.Listener.Addr().String())
+}
+
+func writeAnswer(w http.ResponseWriter, answer string) {
+	var status int
+	fmt.Sscan(answer, &status)
+	w.WriteHeader(status)
+	fmt.Fprint(w, answer[4:])
+}
+
+// mockKubernetes serves the API, and returns the folder of a service account in the namespace "test".
+func mockKubernetes(t *testing.T, token string, handler http.HandlerFunc) (account string) {
+	server := httptest.NewTLSServer(handler)
+	t.Cleanup(server.Close)
+	account = t.TempDir()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	for name, text := range map[string]string{"ca.crt": string(ca), "token": "secret\n", "namespace": "test"} {
-		if err := os.WriteFile(filepath.Join(p.account, name), []byte(text), 0o600); err != nil {
+	for name, text := range map[string]string{"ca.crt": string(ca), "token": token + "\n", "namespace": "test"} {
+		if err := os.WriteFile(filepath.Join(account, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	host, port, _ := net.SplitHostPort(server.Listener.Addr().String())
 	t.Setenv("KUBERNETES_SERVICE_HOST", host)
 	t.Setenv("KUBERNETES_SERVICE_PORT", port)
-	t.Setenv("SHARDKV_NAME", "kv-3")
-	t.Setenv("SHARDKV_ADDR", p.node.Listener.Addr().String())
+	return account
 }
 
 // ServeHTTP is the node, which ends after three looks at its drain.
@@ -143,6 +162,8 @@ func TestPreStop(t *testing.T) {
 		"ordinals from one":        {[]string{`200 {"kind":"StatefulSet","spec":{"replicas":3,"ordinals":{"start":1}}}`}, 0, "ask"},
 		"forbidden":                {[]string{forbidden}, 0, "ask"},
 		"a proxy's 404":            {[]string{"404 not found"}, 0, "ask"},
+		"an unknown path":          {[]string{`404 {"kind":"Status","reason":"NotFound","details":{}}`}, 0, "ask"},
+		"being orphaned":           {[]string{`200 {"kind":"StatefulSet","metadata":{"deletionTimestamp":"2027-01-01T00:00:00Z","finalizers":["orphan"]},"spec":{"replicas":3}}`}, 0, "ask"},
 		"no count":                 {[]string{`200 {"kind":"StatefulSet","spec":{}}`}, 0, "ask"},
 		"a broken answer":          {[]string{`200 {"kind":"StatefulSet","spec":{"replicas":3`}, 0, "ask"},
 		"to zero while waiting":    {[]string{scaledTo(5), scaledTo(0)}, 9, "ask"},
@@ -160,16 +181,58 @@ func TestPreStop(t *testing.T) {
 	}
 }
 
+const unauthorized = `401 {"kind":"Status","reason":"Unauthorized"}`
+
 // If this fails, the last two pods wait out their grace period for one that never returns.
 func TestPreStopWhenAllIsDeleted(t *testing.T) {
 	p := &mockPod{answers: []string{scaledTo(5)}, ending: true}
 	p.start(t)
 	p.wantPreStop(t, "")
 
-	const unauthorized = `401 {"kind":"Status","reason":"Unauthorized"}`
 	p = &mockPod{answers: []string{unauthorized, scaledTo(5), unauthorized}, refusals: 2 * deletedAfter}
 	p.start(t)
 	p.wantPreStop(t, "ask"+strings.Repeat(" ask", deletedAfter))
+}
+
+// If this fails, a majority stops because the API refuses a pod for a reason other than a deletion.
+func TestPreStopWhenRefused(t *testing.T) {
+	token := func(left time.Duration) string {
+		claims := fmt.Appendf(nil, `{"exp":%d}`, time.Now().Add(left).Unix())
+		return "e30." + base64.RawURLEncoding.EncodeToString(claims) + ".c2ln"
+	}
+	const waits, stops = deletedAfter + 2, deletedAfter - 1
+	for name, c := range map[string]struct {
+		answer, token, service string
+		asks                   int
+	}{
+		"an expired token":         {unauthorized, token(-time.Second), "", waits},
+		"a clock that is behind":   {unauthorized, token(time.Minute), "", waits},
+		"the Service still exists": {unauthorized, token(time.Hour), "localhost", waits},
+		"a proxy's 401":            {"401 who are you", token(time.Hour), "", waits},
+		"a deleted account":        {unauthorized, token(time.Hour), "", stops},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("SHARDKV_PEER_SERVICE", c.service)
+			p := &mockPod{answers: []string{c.answer}, token: c.token, refusals: waits - 1}
+			p.start(t)
+			p.wantPreStop(t, "ask"+strings.Repeat(" ask", c.asks-1))
+		})
+	}
+}
+
+// If this fails, pods stop without a permit after kubectl delete statefulset --cascade=orphan.
+func TestPreStopWithoutAStatefulSet(t *testing.T) {
+	const gone = `404 {"kind":"Status","reason":"NotFound","details":{"name":"kv"}}`
+	const stopping = `200 {"kind":"Pod","metadata":{"deletionTimestamp":"2027-01-01T00:00:00Z"}}`
+	for third, requests := range map[string]string{
+		`200 {"kind":"Pod"}`: "ask",
+		"503 unavailable":    "ask",
+		stopping:             "",
+	} {
+		p := &mockPod{answers: []string{gone}, pods: map[string]string{"kv-1": stopping, "kv-2": third}}
+		p.start(t)
+		p.wantPreStop(t, requests)
+	}
 }
 
 func TestPreStopOfABrokenPod(t *testing.T) {
