@@ -111,7 +111,7 @@ func (c *command) app() *ucli.Command {
 			&ucli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "print `FORMAT`: table or json", Value: "table"},
 		},
 		Commands: []*ucli.Command{
-			c.initCluster(), c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.hotkeys(), c.migrations(), c.config(), c.locate(),
+			c.initCluster(), c.initSecrets(), c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.hotkeys(), c.migrations(), c.config(), c.locate(),
 			c.space(), c.inspect(), c.slowlog(), c.clients(), c.events(),
 			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.rebalance(), c.cache(), c.upgrade(), c.backup(), c.standby(), c.importRedis(), c.exportRedis(), c.tls(), c.check(), c.completion(), c.version(),
 		},

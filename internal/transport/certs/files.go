@@ -29,25 +29,37 @@ func Paths(dir, name string) (cert, key string) {
 // Write stores a certificate and its key at Paths, replacing what is there.
 // Only the owner can read the key.
 func Write(dir, name string, c tls.Certificate) error {
-	der, err := x509.MarshalPKCS8PrivateKey(c.PrivateKey)
+	certPEM, keyPEM, err := Encode(c)
 	if err != nil {
 		return err
 	}
 	cert, key := Paths(dir, name)
-	if err := writePEM(key, "PRIVATE KEY", der, 0o600); err != nil {
+	if err := writePEM(key, keyPEM, 0o600); err != nil {
 		return err
 	}
-	return writePEM(cert, "CERTIFICATE", c.Leaf.Raw, 0o644)
+	return writePEM(cert, certPEM, 0o644)
+}
+
+// Encode returns a certificate and its key in PEM.
+func Encode(c tls.Certificate) (cert, key []byte, err error) {
+	der, err := x509.MarshalPKCS8PrivateKey(c.PrivateKey)
+	if err != nil {
+		return nil, nil, err
+	}
+	cert = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Leaf.Raw})
+	key = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+	return cert, key, nil
 }
 
 // writePEM renames a new file into place, so that it never inherits a wider mode.
-func writePEM(path, kind string, der []byte, mode os.FileMode) error {
+func writePEM(path string, text []byte, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".pem-")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name())
-	if err := errors.Join(pem.Encode(f, &pem.Block{Type: kind, Bytes: der}), f.Chmod(mode), f.Sync(), f.Close()); err != nil {
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return os.Rename(f.Name(), path)
