@@ -22,6 +22,7 @@ x-settings: &settings
   SHARDKV_CLUSTER_GROUP_REPLICAS: "3"
   SHARDKV_GOSSIP_JOIN: node-1,node-2,node-3 # further nodes need not be listed
   SHARDKV_LISTEN_SENTINEL: 0.0.0.0:26379 # for programs in this network
+  SHARDKV_LISTEN_UNPROTECTED: client,sentinel,http,peer,gossip # open to this network, and to the host
   TMPDIR: /data # for a resumed restore, since the root is read-only
 
 services:

@@ -26,7 +26,7 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: shardkv}
 ---
-# A stopping pod reads its own StatefulSet and namespace, to learn whether it will come back.
+# A stopping pod reads its own StatefulSet, namespace and first pods, to learn whether it will come back.
 # It must still be able to while the release is removed, so Helm keeps these three.
 apiVersion: v1
 kind: ServiceAccount
@@ -46,6 +46,10 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [namespaces] # in a Role, only its own
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: [shardkv-0, shardkv-1, shardkv-2]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -229,6 +233,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: SHARDKV_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - name: SHARDKV_MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: SHARDKV_PEER_SERVICE, value: shardkv-peers} # for preStop
+            - {name: SHARDKV_LISTEN_UNPROTECTED, value: "peer,gossip"} # only a network policy guards these ports
             - {name: TMPDIR, value: /data} # for a resumed restore; an emptyDir would hinder kubectl drain
             - {name: SHARDKV_ADVERTISE_CLIENT, value: "$(POD_IP):7379"}
             - {name: SHARDKV_ADVERTISE_PEER, value: "$(POD_IP):7380"}
@@ -289,7 +297,7 @@ spec:
         resources:
           requests: {storage: 20Gi}
 ---
-# This never runs by itself. It is the template for: kubectl create job restore --from cronjob/shardkv-restore
+# This never runs by itself. It is the template for: kubectl create job NAME --from cronjob/shardkv-restore
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -299,6 +307,7 @@ spec:
   schedule: "0 0 31 2 *"
   jobTemplate:
     spec:
+      backoffLimit: 0 # a refusal shows at once, and a new Job resumes an interrupted restore
       template:
         spec:
           restartPolicy: Never

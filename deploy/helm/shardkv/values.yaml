@@ -19,9 +19,8 @@ users:
     access: write
     deny: [flushall, flushdb, function|flush]
 
-# Your own secret, in place of a generated one. Tools that render the chart without a
-# cluster, such as Argo CD, need it. Besides the passwords, TLS needs the key gossip-key,
-# and ca.pem and ca-key.pem unless the certificate comes from elsewhere.
+# Your own secret, in place of the one that a hook's Job generates. Besides the passwords, TLS needs
+# the key gossip-key, and ca.pem and ca-key.pem unless the certificate comes from elsewhere.
 existingSecret: ""
 
 tls:
@@ -35,7 +34,8 @@ tls:
   existingSecret: ""
 
 # Any setting of docs/configuration.md, such as cluster.shards, or tls.client: false
-# for programs without TLS. A change replaces the pods one by one.
+# for programs without TLS. A change replaces the pods one by one. Helm does not check
+# the keys within a table, so a misspelt one is refused only when a pod starts.
 config:
   client:
     standalone: true # clients see a single Redis
@@ -51,7 +51,8 @@ storage:
   className: "" # the default class
 
 # Nodes spread evenly over machines and zones, and share a machine only if there are too few.
-# With true, such a node stays Pending instead, so that one machine never holds a majority.
+# Each group's voters are then on different machines, if there are three.
+# With true, a node stays Pending rather than share a machine.
 dedicatedMachines: false
 nodeSelector: {}
 tolerations: []
@@ -96,11 +97,12 @@ backup:
   storage:
     size: 100Gi
     className: ""
+  # Also for the Jobs that restore, and that generate the secrets.
   resources:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 512Mi}
 
-# What `kubectl create job restore --from cronjob/shardkv-restore` does.
+# What `kubectl create job NAME --from cronjob/shardkv-restore` does.
 restore:
   from: "" # backup.destination
   args: [--at, latest, --settings]

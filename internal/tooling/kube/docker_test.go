@@ -59,7 +59,9 @@ func wantGreeting(t *testing.T, client *redis.Client) {
 // TestImage follows "Build the image" with a binary of its own, and then runs the command dev.
 func TestImage(t *testing.T) {
 	e := start(t, options{})
-	node := docker("run", "--detach", "--name", "node", "-e", "SHARDKV_NAME=node-1", "-v", "shardkv:/data", "-p", "127.0.0.1:7379:7379", "shardkv")
+	e.refuses(t, "SHARDKV_LISTEN_UNPROTECTED", docker("run", "--rm", "shardkv")...)
+	node := docker("run", "--detach", "--name", "node", "-e", "SHARDKV_NAME=node-1", "-e", "SHARDKV_LISTEN_UNPROTECTED=client,http,peer,gossip",
+		"-v", "shardkv:/data", "-p", "127.0.0.1:7379:7379", "shardkv")
 	healthy := docker("exec", "node", program, "status", "--check")
 	e.run(t, node...)
 	e.awaitSuccess(t, healthy...)

@@ -44,14 +44,20 @@ func TestRenderedFilesAreCurrent(t *testing.T) {
 
 var (
 	nodeFile    = regexp.MustCompile(`shardkv/config: \|\n((?: {10}.*\n)+)`)
+	unprotected = regexp.MustCompile(`(SHARDKV_LISTEN_UNPROTECTED), value: "(.*)"`)
 	secretFiles = regexp.MustCompile(`_file = "(.*)"`)
 )
 
 func TestRenderValues(t *testing.T) {
 	for _, c := range []struct{ flags, want, unwanted string }{
 		{"", `peer = "require"`, "monitoring.coreos.com"},
-		{"-f " + chart + "/values-plain.yaml", `passwords_file = "password"`, "kind: Secret"},
-		{"--set existingSecret=own", `secret: {name: "own"}`, "kind: Secret"},
+		{"-f " + chart + "/values-plain.yaml", `passwords_file = "password"`, "init-secrets"},
+		{"--set existingSecret=own", `secret: {name: "own"}`, "init-secrets"},
+		{"--set tls.enabled=false", `UNPROTECTED, value: "peer,gossip"`, "--gossip-key"},
+		{"--set tls.enabled=false,config.gossip.key_file=key", `UNPROTECTED, value: "peer"`, "--authority"},
+		{"--set config.tls.peer=prefer", `UNPROTECTED, value: "peer"`, "kind: Secret"},
+		{`--set-json config={"gossip":{"accept_keys":[""]}}`, `UNPROTECTED, value: "gossip"`, "kind: Secret"},
+		{"", "fieldPath: spec.nodeName", "UNPROTECTED"},
 		{"--set-string existingSecret=123,tls.existingSecret=123,storage.className=123,priorityClassName=123,backup.serviceAccountName=123", `: "123"`, ": 123"},
 		{`--set-json config={"zone":"a\"b\\c","client":{"max_clients":1000000}}`, "max_clients = 1000000\n", "e+06"},
 		{"--set replicas=5,config.cluster.group_replicas=5", "replicas: 5", "replicas: 3"},
@@ -59,8 +65,8 @@ func TestRenderValues(t *testing.T) {
 		{"--set podLabels=null,podAnnotations=null,env=null", "kind: StatefulSet", "null"},
 		{"--set image.repository=example.com/kv,image.tag=20270104", `"example.com/kv:20270104"`, "latest\"\n"},
 		{`--set-json config={"weight":0.5,"cluster":{"shards":512,"key_families":[["a:{}:*"]]},"tls":{"client":false}}`, "shards = 512\n", "client = true"},
-		{"--set users.app=null,users.billing.access=read,users.billing.keys={billing:*}", "billing-password: ", "shardkv-client"},
-		{"--set tls.issuerRef.name=company,tls.hosts={kv.example.com,192.0.2.1}", `ipAddresses: ["192.0.2.1"]`, "ca-key.pem"},
+		{"--set users.app=null,users.billing.access=read,users.billing.keys={billing:*}", "--password=billing-password", "--app-password"},
+		{"--set tls.issuerRef.name=company,tls.hosts={kv.example.com,192.0.2.1}", `ipAddresses: ["192.0.2.1"]`, "--authority"},
 		{"--set backup.destination=s3://bucket/kv,backup.envFrom[0].secretRef.name=aws", `"restore","s3://bucket/kv"`, "/data/points"},
 		{"--set backup.enabled=false,networkPolicy.enabled=false", "kind: StatefulSet", "shardkv-backup"},
 		{"--set dedicatedMachines=true,nodeSelector.pool=kv,tolerations[0].key=kv,storage.className=ssd", "podAntiAffinity", "pool: \"\""},
@@ -83,9 +89,24 @@ func TestRenderValues(t *testing.T) {
 		for port, name := range map[string]string{"7379": "CLIENT", "7380": "PEER", "7381": "GOSSIP", "7382": "HTTP", "26379": "SENTINEL"} {
 			pod.Env["SHARDKV_ADVERTISE_"+name] = "10.0.0.1:" + port
 		}
+		pod.Env["SHARDKV_MACHINE"] = strings.Repeat("m", 253)
+		if match := unprotected.FindStringSubmatch(out); match != nil {
+			pod.Env[match[1]] = match[2]
+		}
 		if _, err := config.Parse(filepath.Join(dir, "shardkv.toml"), []byte(text), pod); err != nil {
 			t.Errorf("%s: a node refuses its file: %v", c.flags, err)
 		}
+	}
+}
+
+// If this fails, each sync of Argo CD changes the cluster's secrets.
+func TestRenderIsRepeatable(t *testing.T) {
+	first, err := inCheckout(t, "helm", "template", "shardkv", chart)
+	must(t, err)
+	second, err := inCheckout(t, "helm", "template", "shardkv", chart)
+	must(t, err)
+	if first != second {
+		t.Error("two renders differ")
 	}
 }
 
@@ -109,6 +130,7 @@ func TestRenderRefusals(t *testing.T) {
 		"clusterDomain=":                          "'/clusterDomain'",
 		"config.client.password=sesame":           "set users.default.access",
 		"config.gossip.key=sesame":                "put it in the secret",
+		"config.gossip.accept_keys={sesame}":      "put them in the secret",
 		"config.client.limits.clients=5":          `"limits" is no setting`,
 		"config.client.max clients=5":             `"max clients" is no setting`,
 		"users.a@b.access=read":                   "another secretKey",

@@ -8,11 +8,14 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"shardkv/internal/tooling/manual"
 )
 
 // TestRestoreOnOneMachine follows "Restore after the loss of all nodes' volumes".
@@ -29,7 +32,7 @@ func TestRestoreOnOneMachine(t *testing.T) {
 	})
 	list := inPod("shardkv-backup-0", "backup", "list", "/data/points")
 	var points string
-	step(t, "lose the volumes", func() {
+	loseVolumes := func() {
 		e.scale(t, 0)
 		e.awaitPods(t, 0)
 		points = e.run(t, list...)
@@ -39,7 +42,8 @@ func TestRestoreOnOneMachine(t *testing.T) {
 		if keys := ws.keys(); len(e.lostKeys(t, a, keys)) != len(keys) {
 			t.Error("the new cluster has old keys")
 		}
-	})
+	}
+	step(t, "lose the volumes", loseVolumes)
 	step(t, "the backup pod leaves the points alone, also after a restart", func() {
 		for range 2 {
 			await(t, "the backup pod to meet the new cluster", func() error {
@@ -56,8 +60,23 @@ func TestRestoreOnOneMachine(t *testing.T) {
 			e.run(t, "kubectl", "delete", "pod", "shardkv-backup-0")
 		}
 	})
+	step(t, "a stray key stops the restore", func() {
+		e.run(t, inPod("shardkv-0", "set", "stray", "key")...)
+		e.refuses(t, "not empty", restoreCommand(t)...)
+		e.run(t, inPod("shardkv-0", "del", "stray")...)
+	})
 	step(t, "restore", func() {
 		e.restore(t, "/data/points-2")
+		e.verify(t, a, ws.keys())
+		e.refuses(t, "not empty", restoreCommand(t)...)
+	})
+	step(t, "a second loss is restored from the second destination", func() {
+		ws.resume(t, a)
+		ws.awaitProgress(t)
+		ws.stop()
+		e.awaitPoint(t, "/data/points-2")
+		loseVolumes()
+		e.restore(t, "/data/points-2-2")
 		e.verify(t, a, ws.keys())
 	})
 	step(t, "larger volumes, as the refusal says", func() {
@@ -77,7 +96,7 @@ func TestRestoreOnOneMachine(t *testing.T) {
 	})
 }
 
-// TestRestoreFromABucket also loses the backup's volume and the secrets.
+// TestRestoreFromABucket also loses the backup's volume and the secrets, and restores with a Job.
 func TestRestoreFromABucket(t *testing.T) {
 	e := start(t, options{machines: 2})
 	e.startBucket(t)
@@ -93,18 +112,27 @@ func TestRestoreFromABucket(t *testing.T) {
 		e.run(t, "kubectl", "delete", "pvc", "--all")
 		e.run(t, "kubectl", "delete", "secret", "shardkv", "shardkv-client")
 		a := e.install(t, values)
-		e.restore(t, "s3://backups/second")
+		e.run(t, "kubectl", "create", "job", "restore", "--from", "cronjob/shardkv-restore")
+		e.run(t, "kubectl", "wait", "job/restore", "--for", "condition=complete", "--timeout", "5m")
+		e.upgrade(t, "--set=backup.destination=s3://backups/second")
+		e.awaitPoint(t, "s3://backups/second")
 		e.verify(t, a, ws.keys())
 		e.expectNoCrashes(t)
 	})
 }
 
-// restore takes the manual's steps.
+// restoreCommand returns the manual's steps.
+func restoreCommand(t *testing.T) []string {
+	t.Helper()
+	steps, err := manual.Section(filepath.Join(checkout, "docs", "containers.md"), "Restore after the loss of all nodes' volumes", 1)
+	must(t, err)
+	return []string{"bash", "-c", steps[0]}
+}
+
+// restore takes the manual's steps, which must lead to a new destination.
 func (e *environment) restore(t *testing.T, newDestination string) {
 	t.Helper()
-	e.run(t, "kubectl", "create", "job", "restore", "--from", "cronjob/shardkv-restore")
-	e.run(t, "kubectl", "wait", "job/restore", "--for", "condition=complete", "--timeout", "5m")
-	e.upgrade(t, "--set", "backup.destination="+newDestination)
+	t.Log(e.run(t, restoreCommand(t)...))
 	e.awaitPoint(t, newDestination)
 }
 

@@ -27,6 +27,19 @@
 {{ mergeOverwrite $settings (deepCopy .Values.config) | toJson }}
 {{- end }}
 
+{{/* The ports that the values leave without TLS or a key, separated by commas. */}}
+{{- define "shardkv.unprotected" -}}
+{{- $settings := include "shardkv.settings" . | fromJson -}}
+{{- $ports := list -}}
+{{- if ne (dig "tls" "peer" "" $settings) "require" -}}
+  {{- $ports = append $ports "peer" -}}
+{{- end -}}
+{{- if or (not $settings.gossip.key_file) (has "" ($settings.gossip.accept_keys | default list)) -}}
+  {{- $ports = append $ports "gossip" -}}
+{{- end -}}
+{{ join "," $ports }}
+{{- end }}
+
 {{/* Refuses what the nodes' file would leave out, and secrets, since all who can read a pod can read that file. */}}
 {{- define "shardkv.checkConfig" -}}
 {{- if dig "client" "password" "" . -}}
@@ -34,6 +47,9 @@
 {{- end -}}
 {{- if dig "gossip" "key" "" . -}}
   {{- fail "config.gossip.key would show in the pods' annotations: put it in the secret as gossip-key, and set config.gossip.key_file to that name" -}}
+{{- end -}}
+{{- if compact (dig "gossip" "accept_keys" (list) . | default list) -}}
+  {{- fail "config.gossip.accept_keys would show in the pods' annotations: put them in the secret, and set config.gossip.accept_keys_file to their name there" -}}
 {{- end -}}
 {{- range $section, $table := . -}}
   {{- if kindIs "map" $table -}}

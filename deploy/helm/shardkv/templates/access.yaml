@@ -1,5 +1,5 @@
 {{- $name := include "shardkv.name" . -}}
-# A stopping pod reads its own StatefulSet and namespace, to learn whether it will come back.
+# A stopping pod reads its own StatefulSet, namespace and first pods, to learn whether it will come back.
 # It must still be able to while the release is removed, so Helm keeps these three.
 apiVersion: v1
 kind: ServiceAccount
@@ -19,6 +19,10 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [namespaces] # in a Role, only its own
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: [{{ $name }}-0, {{ $name }}-1, {{ $name }}-2]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

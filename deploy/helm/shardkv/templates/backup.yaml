@@ -31,7 +31,7 @@ spec:
       spec:
         {{- include "shardkv.claim" (dict "root" . "name" $name "value" "backup.storage" "storage" $backup.storage) | nindent 8 }}
 ---
-# This never runs by itself. It is the template for: kubectl create job restore --from cronjob/{{ include "shardkv.name" . }}-restore
+# This never runs by itself. It is the template for: kubectl create job NAME --from cronjob/{{ include "shardkv.name" . }}-restore
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -41,6 +41,7 @@ spec:
   schedule: "0 0 31 2 *"
   jobTemplate:
     spec:
+      backoffLimit: 0 # a refusal shows at once, and a new Job resumes an interrupted restore
       template:
         spec:
           restartPolicy: Never

@@ -80,6 +80,12 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: SHARDKV_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - name: SHARDKV_MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: SHARDKV_PEER_SERVICE, value: {{ $name }}-peers} # for preStop
+            {{- with include "shardkv.unprotected" . }}
+            - {name: SHARDKV_LISTEN_UNPROTECTED, value: {{ quote . }}} # only a network policy guards these ports
+            {{- end }}
             - {name: TMPDIR, value: /data} # for a resumed restore; an emptyDir would hinder kubectl drain
             {{- $pod := print "$(SHARDKV_NAME)." (include "shardkv.podDomain" .) }}
             {{- /* A certificate for all nodes cannot have their addresses. */}}

@@ -1,42 +1,44 @@
+{{- /*
+A Job generates the secrets, and they are no part of the release. Otherwise each render without a
+cluster would make new ones, and a rollback would bring old passwords back.
+*/}}
 {{- if not .Values.existingSecret -}}
-{{- $name := include "shardkv.name" . -}}
-{{- $users := include "shardkv.users" . | fromJson -}}
-{{- $ownCA := and .Values.tls.enabled (not (include "shardkv.certificateSecret" .)) -}}
-{{- /* Only what the live secret lacks is generated. */ -}}
-{{- $data := (lookup "v1" "Secret" .Release.Namespace $name).data | default dict -}}
-{{- range $users -}}
-  {{- $_ := merge $data (dict .secretKey (randAlphaNum 32 | b64enc)) -}}
-{{- end -}}
-{{- if .Values.tls.enabled -}}
-  {{- $_ := merge $data (dict "gossip-key" (randBytes 32 | b64enc)) -}}
-{{- end -}}
-{{- if and $ownCA (not (hasKey $data "ca.pem")) -}}
-  {{- $ca := genCA (print "shardkv CA " (randAlphaNum 8)) 3650 -}}
-  {{- $_ := merge $data (dict "ca.pem" (b64enc $ca.Cert) "ca-key.pem" (b64enc $ca.Key)) -}}
-{{- end -}}
-# The nodes' secrets. Like the volumes, they outlast the release.
+{{- $secret := include "shardkv.name" . -}}
+{{- $name := print $secret "-secrets" -}}
+{{- $spec := include "shardkv.secretsJob" . -}}
+{{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" -}}
 apiVersion: v1
-kind: Secret
+kind: ServiceAccount
 metadata:
   name: {{ $name }}
-  annotations: {helm.sh/resource-policy: keep}
-data:
-  {{- toYaml $data | nindent 2 }}
-{{- with $users.app }}
-{{- $valid := get $data .secretKey | b64dec | splitList "\n" | compact }}
-{{- $password := dig "data" "password" "" (lookup "v1" "Secret" $.Release.Namespace (print $name "-client")) | b64dec }}
+  annotations: {{ toJson $hook }}
 ---
-# All that programs need. It has one password, also while the nodes accept two.
-apiVersion: v1
-kind: Secret
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
 metadata:
-  name: {{ $name }}-client
-  annotations: {helm.sh/resource-policy: keep}
-data:
-  username: {{ b64enc "app" }}
-  password: {{ ternary $password (first $valid) (has $password $valid) | b64enc }}
-  {{- if $ownCA }}
-  ca.pem: {{ get $data "ca.pem" }}
-  {{- end }}
-{{- end }}
+  name: {{ $name }}
+  annotations: {{ toJson $hook }}
+rules:
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ $secret }}, {{ $secret }}-client]
+    verbs: [get, create, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  annotations: {{ merge (dict "helm.sh/hook-weight" "1") $hook | toJson }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects: [{kind: ServiceAccount, name: {{ $name }}}]
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  # A Job cannot change, so `kubectl apply` needs a new name for each spec.
+  name: {{ $name }}-{{ sha256sum $spec | trunc 8 }}
+  labels: {app.kubernetes.io/name: {{ $name }}}
+  annotations: {{ merge (dict "helm.sh/hook-weight" "2" "helm.sh/hook-output-log-policy" "hook-failed") $hook | toJson }}
+spec:
+  {{- $spec | nindent 2 }}
 {{- end }}
