@@ -33,6 +33,9 @@ func TestSecretsStay(t *testing.T) {
 		want = e.secrets(t)
 		e.upgrade(t)
 		unchanged()
+		e.run(t, "helm", "upgrade", "shardkv", filepath.Join(source, chart), "--reuse-values") // the way back
+		unchanged()
+		e.upgrade(t)
 	})
 	step(t, "a rollback keeps a changed password", func() {
 		e.upgrade(t, "--set=config.client.max_clients=777")
