@@ -64,6 +64,9 @@ func timeImport(b *testing.B, binary, from string) time.Duration {
 			b.Fatalf("%v\n%.2000s", err, output)
 		}
 		b.ReportMetric(peakMiB(cmd), "MiB")
+		b.StopTimer()
+		flush(b, cluster.Nodes[0].Client) // The next import needs empty databases.
+		b.StartTimer()
 	}
 	return b.Elapsed() / time.Duration(b.N)
 }
