@@ -71,10 +71,23 @@ func (c *walkClients) keepDoing(goroutines int, work func(i int64)) (stop func()
 	}
 }
 
+// scanned is an expression that counts the sessions page by page.
+const scanned = `(function() local n, at = 0, '0'
+	repeat local page = redis.call('scan', at, 'match', 'session:*', 'count', 1) at = page[1] n = n + #page[2] until at == '0'
+	return n end)()`
+
+func TestWalksCountWrittenKeysOnce(t *testing.T) {
+	const writes = "redis.call('mset', 'session:1', 2, 'session:2', 2, 'session:3', 2, 'session:5', 2) redis.call('del', 'session:4') "
+	withWalkClients(t, func(c *walkClients) {
+		for _, count := range []string{scanned, "redis.call('dbsize')", "#redis.call('keys', '*')"} {
+			c.do("FLUSHALL")
+			c.do("MSET", "session:0", 1, "session:1", 1, "session:2", 1, "session:3", 1, "session:4", 1)
+			c.want("5", "EVAL", writes+"return "+count, 0)
+		}
+	})
+}
+
 func TestScriptsThatWalkAdmitNoMoreThanTheirLimit(t *testing.T) {
-	const scanned = `(function() local n, at = 0, '0'
-		repeat local page = redis.call('scan', at, 'match', 'session:*', 'count', 1) at = page[1] n = n + #page[2] until at == '0'
-		return n end)()`
 	withWalkClients(t, func(c *walkClients) {
 		for _, test := range []struct {
 			count string
@@ -151,7 +164,9 @@ func TestFlushInAScriptIsAtomic(t *testing.T) {
 		for _, key in ipairs(redis.call('keys', '*')) do n = n + (key:sub(1, 1) == 'a' and 1 or -1) end
 		return n`
 	withWalkClients(t, func(c *walkClients) {
-		stop := c.keepDoing(8, func(i int64) { c.do("MSET", c.place(fmt.Sprint("a", i, "@1")), 1, c.place(fmt.Sprint("b", i, "@2")), 1) })
+		stop := c.keepDoing(8, func(i int64) {
+			c.do("MSET", c.place(fmt.Sprint("a", i, "@1")), 1, c.place(fmt.Sprint("b", i, "@2")), 1)
+		})
 		for i := range 20 {
 			c.want("0", "EVAL", "redis.call(ARGV[1]) return redis.call('dbsize')", 0, []string{"flushdb", "flushall"}[i%2])
 			c.want("0", "EVAL", parted, 0)

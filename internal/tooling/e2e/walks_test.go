@@ -5,6 +5,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -114,6 +115,63 @@ func besideWriters(t *testing.T, c *harness.Cluster, script string, search func(
 	if got, err := first.HGet(ctx, "queue:beats", "count").Int64(); got != writes.Load() {
 		t.Errorf("%d of %d writes took effect: %v", got, writes.Load(), err)
 	}
+}
+
+// admitSessions has 20 clients at some nodes ask for one of three sessions, and checks how many there are.
+// After an error a client asks again, since a fault may be under way.
+func admitSessions(t *testing.T, round int, nodes []*harness.Node) {
+	const script = `if redis.call('exists', KEYS[1]) == 1 then return 1 end
+		if #redis.call('keys', ARGV[1]) >= 3 then return 0 end
+		return redis.call('incr', KEYS[1])`
+	pattern := fmt.Sprintf("session:%d:*", round)
+	var clients sync.WaitGroup
+	var admitted atomic.Int64
+	for i := range 20 {
+		client := dialPatiently(t, nodes[i%len(nodes)])
+		clients.Go(func() {
+			var err error
+			for range 10 {
+				var n int64
+				if n, err = client.Eval(t.Context(), script, []string{fmt.Sprintf("session:%d:%d", round, i)}, pattern).Int64(); err == nil {
+					admitted.Add(n)
+					return
+				}
+			}
+			t.Error(err)
+		})
+	}
+	clients.Wait()
+	if keys, err := dialPatiently(t, nodes[0]).Keys(t.Context(), pattern).Result(); len(keys) != 3 || admitted.Load() != 3 {
+		t.Errorf("round %d admits %d, and leaves %v: %v", round, admitted.Load(), keys, err)
+	}
+}
+
+func TestScriptsThatWalkKeepTheirLimit(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	t.Run("beside the last release", func(t *testing.T) {
+		c := clusterOf(t, lastRelease(t), 1, 2, 3)
+		restartWith(t, c.Nodes[0], thisRelease)
+		restartWith(t, c.Nodes[1], thisRelease)
+		for round := range 3 {
+			admitSessions(t, round, c.Nodes[:2])
+		}
+	})
+	t.Run("while a node stalls", func(t *testing.T) {
+		c := clusterOf(t, thisRelease, 1, 2, 3)
+		for round, victim := range c.Nodes {
+			others := slices.Delete(slices.Clone(c.Nodes), round, round+1)
+			var clients sync.WaitGroup
+			clients.Go(func() { admitSessions(t, round, others) })
+			// The victim has a script of its own, which probably holds the pattern when it stalls.
+			go dialPatiently(t, victim).Eval(t.Context(), "redis.call('keys', 'session:*') while true do end", nil)
+			<-time.After(100 * time.Millisecond)
+			must(t, victim.Pause())
+			clients.Wait()
+			must(t, victim.Kill())
+			restartWith(t, victim, thisRelease)
+		}
+	})
 }
 
 // Walks count as progress, but only up to a limit.

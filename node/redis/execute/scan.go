@@ -122,10 +122,19 @@ func (s *scope) scanStep(a scanArgs) (next uint64, keys [][]byte, err error) {
 	return next, s.withOwnWrites(filter(keys), a), err
 }
 
-// withOwnWrites corrects a page for what the transaction has written. Those keys come with the first page.
+// withOwnWrites corrects a page for what the transaction has written. The first page gets the keys
+// that no page may have, since they are new or may have a new type.
 func (s *scope) withOwnWrites(keys [][]byte, a scanArgs) [][]byte {
 	if a.cursor == 0 {
-		keys = append(slices.DeleteFunc(keys, func(key []byte) bool { return s.wrote(s.db, key) }), s.writtenKeys(s.db, s.visible(a.pattern))...)
+		isNew := func(key []byte) bool {
+			return s.wrote(s.db, key) && (a.keyType != "" || !s.tx.Stored(kv.Key{DB: s.db, Name: string(key)}))
+		}
+		keys = slices.DeleteFunc(keys, isNew)
+		for _, key := range s.writtenKeys(s.db, s.visible(a.pattern)) {
+			if isNew(key) {
+				keys = append(keys, key)
+			}
+		}
 	}
 	return slices.DeleteFunc(keys, func(key []byte) bool {
 		if !s.wrote(s.db, key) {

@@ -1,6 +1,7 @@
 package txnsim
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -47,24 +48,83 @@ func TestWalks(t *testing.T) {
 	})
 }
 
+// TestWalksBesideExpiry has little but walks, and keys that expire while those overlap.
+func TestWalksBesideExpiry(t *testing.T) {
+	explore(t, fewSeeds(t), []string{"walk committed", "walk confirmed", "held key expired"}, func(seed uint64, reached map[string]int) {
+		w := newWorldAt(t, seed, reached, version.CheckedWalks)
+		w.runWith(func(p *process) {
+			p.plain(command("SET", pick(w, counters...), 7, "PX", 1+w.rng.IntN(60)))
+			list := walkCommand(opList, "[a-e]")
+			body := []kv.Command{list, pick(w, list, command("INCR n"))}
+			p.runBodies(&operation{bodies: [][]kv.Command{body}}, txn.Plan{}, nil)
+		})
+	})
+}
+
+// runWith is run for three clients, which repeat some work.
+func (w *world) runWith(work func(*process)) {
+	for range 2 * steps {
+		if len(w.processes) < 3 {
+			w.spawn(func(p *process) {
+				for {
+					work(p)
+				}
+			})
+		}
+		w.step()
+	}
+	w.settle()
+}
+
 // TestWalksTakeTurnsAtVersion8 has only writers that walk, since nothing keeps others away there.
 func TestWalksTakeTurnsAtVersion8(t *testing.T) {
 	explore(t, fewSeeds(t), []string{"walk committed"}, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.V8)
-		for range steps {
-			if len(w.processes) < 4 {
-				w.spawn(func(p *process) {
-					for {
-						name := pick(w, counters...)
-						body := []kv.Command{walkCommand(opList, "*"), pick(w, command("SET", name, 1), command("DEL", name))}
-						p.runBodies(&operation{bodies: [][]kv.Command{body}}, txn.Plan{}, nil)
-					}
-				})
-			}
-			w.step()
-		}
-		w.settle()
+		w.runWith(func(p *process) {
+			name := pick(w, counters...)
+			body := []kv.Command{walkCommand(opList, "*"), pick(w, command("SET", name, 1), command("DEL", name))}
+			p.runBodies(&operation{bodies: [][]kv.Command{body}}, txn.Plan{}, nil)
+		})
 	})
+}
+
+// withheldCommit is a txn.Cluster that leaves a Commit in doubt, and keeps it.
+type withheldCommit struct {
+	*process
+	commit txn.Step
+}
+
+func (c *withheldCommit) Send(steps []txn.Step) []error {
+	if steps[0].Kind != txn.Commit {
+		return c.process.Send(steps)
+	}
+	c.commit = steps[0]
+	return []error{txn.ErrInDoubt}
+}
+
+// TestLateCommitNeedsItsHolds delivers a Commit once its attempt has released the holds, and nothing else.
+func TestLateCommitNeedsItsHolds(t *testing.T) {
+	w := newWorldAt(t, 0, map[string]int{}, version.CheckedWalks)
+	w.faults = 0
+	w.spawn(func(p *process) {
+		p.id.Seq++
+		c := &withheldCommit{process: p}
+		a := txn.Begin(c, txn.Owner{Origin: 1}, txn.Plan{IDs: p}, nil)
+		a.Run(nil, func(tx *txn.Tx) (kv.Reply, error) {
+			_ = tx.Hold(kv.DBSetOf(0), "*") // Exec returns its error
+			return tx.Exec(command("SET a 1"))
+		})
+		if err := a.Commit(p.id); !errors.Is(err, txn.ErrInDoubt) {
+			t.Errorf("the commit returns %v", err)
+		}
+		if err := a.Finish()[0](p); err != nil {
+			t.Errorf("the release returns %v", err)
+		}
+		if p.sendStep(&c.commit) == nil {
+			t.Error("HOLD: the late Commit is accepted")
+		}
+	})
+	w.finishProcesses()
 }
 
 // TestDeleteByPatternFinishes deletes keys that keep expiring, while others keep adding more.
@@ -212,11 +272,25 @@ func (g *group) noteWalks(b machine.Batch, reply machine.BatchReply) {
 		reached["commit without its holds"]++
 	case s.Kind == txn.Commit && ok && s.ID.Lane.Num == 2:
 		reached["walk confirmed"]++
-	case s.Kind == txn.Commit && ok && g.w.oracle.byID[s.ID].walks():
+	case s.Kind == txn.Commit && ok && g.w.oracle.byID[s.ID].walks() && !g.w.oracle.byID[s.ID].committed:
 		reached["walk committed"]++
+		if g.w.version >= version.CheckedWalks {
+			g.w.checkHolds(s.Owner)
+		}
+	}
+}
+
+// checkHolds follows the Commit of an attempt that has walked. A write could have come before it in
+// a shard without a hold.
+func (w *world) checkHolds(owner txn.Owner) {
+	holds := func(rec *txn.Record) bool { return rec.Link == txn.PatternHold && rec.Owner == owner }
+	for s := range shard.ID(shards) {
+		if g := w.serving(s); g != nil && !slices.ContainsFunc(g.leader.Publish().Transactions().OfShard(s), holds) {
+			w.fail("HOLD", "an attempt has committed without its hold in shard %d", s)
+		}
 	}
 }
 
 func (op *operation) walks() bool {
-	return op != nil && slices.ContainsFunc(slices.Concat(op.bodies...), isWalk)
+	return op != nil && !op.skipped && slices.ContainsFunc(slices.Concat(op.bodies...), isWalk)
 }
