@@ -81,6 +81,7 @@ type List struct {
 	keyring *memberlist.Keyring // nil without keys
 	own     netip.AddrPort      // advertised
 	bound   netip.AddrPort
+	opened  time.Time
 
 	signals
 	stop    context.CancelFunc
@@ -154,6 +155,7 @@ func Open(ctx context.Context, c Config) (*List, error) {
 	if l.gossip, err = memberlist.Create(conf); err != nil {
 		return nil, fmt.Errorf("membership: %w", err)
 	}
+	l.opened = time.Now()
 	own := addrOf(l.gossip.LocalNode())
 	l.mu.Lock()
 	l.own = own

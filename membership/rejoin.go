@@ -43,7 +43,7 @@ func (l *List) rejoinLoop(ctx context.Context) {
 		}
 		l.mu.Lock()
 		pause := rejoinReady
-		if !l.ready || time.Now().Before(l.moved) {
+		if !l.ready || time.Now().Before(l.moved) || l.seedsDown() {
 			pause = rejoinUnready
 		}
 		l.mu.Unlock()
@@ -58,6 +58,16 @@ func (l *List) rejoinLoop(ctx context.Context) {
 		case <-time.After(pause - rejoinApart):
 		}
 	}
+}
+
+// Age returns for how long other nodes have been able to find this one.
+func (l *List) Age() time.Duration { return time.Since(l.opened) }
+
+// seedsDown says whether this node has seeds, and hears none. A wiped one must
+// then be found before it forms a cluster of its own. l.mu is held.
+func (l *List) seedsDown() bool {
+	seeds := l.seedAddrs()
+	return len(seeds) > 0 && !slices.ContainsFunc(seeds, l.heard)
 }
 
 // SetJoin replaces Config.Join, and looks for members at the new addresses.

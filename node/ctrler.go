@@ -31,6 +31,7 @@ var _ ctrler.World = ctrlerWorld{}
 
 func (w ctrlerWorld) View() promise.View {
 	v, _ := w.n.candidates()
+	v.Delay = w.n.formingDelay()
 	return v
 }
 

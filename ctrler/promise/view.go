@@ -36,6 +36,7 @@ type Member struct {
 type View struct {
 	Members []Member // live ones, this node included
 	Unheard []string // configured addresses at which nobody answers
+	Delay   string   // why this node is to wait for further members, if it is
 }
 
 // find returns the member with an id.

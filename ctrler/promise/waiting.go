@@ -28,7 +28,7 @@ func (m *Machine) obstacle() string {
 			return fmt.Sprintf("%s has %s", m.view.name(member.ID), d)
 		}
 	}
-	return ""
+	return m.view.Delay
 }
 
 // Waiting says, one line each, what keeps the cluster from forming; nothing once

@@ -69,7 +69,7 @@ func (n initSettings) configFile(appPassword string) string {
 		values["shards"] = "512"
 	}
 	if len(n.hosts) == 1 {
-		values["replicas"] = "ctrler_replicas = 1 # set both to 3 on every host once there are three\ngroup_replicas  = 1\n"
+		values["replicas"] = "ctrler_replicas = \"auto\" # one copy at first, and three once there are three hosts\ngroup_replicas  = \"auto\"\n"
 	}
 	if strings.Contains(values["join"], ":") {
 		values["wildcard"] = "[::]"

@@ -52,11 +52,15 @@ func (t *Transport) welcome(conn net.Conn) {
 		if err != nil {
 			conn.Close()
 			if !errors.Is(err, io.EOF) && !errors.Is(err, errRaised) && !lacksReplica(err) { // a port check, or a peer that will dial again
+				t.refused.Store(true)
 				t.warnings.warn("accept "+err.Error(), "peer connection refused", fmt.Errorf("from %v: %w", conn.RemoteAddr(), err))
 			}
 		}
 	})
 }
+
+// HasRefused says whether the handshake of an incoming connection has ever failed.
+func (t *Transport) HasRefused() bool { return t.refused.Load() }
 
 // shake reads the preface, answers it and hands the connection on.
 func (t *Transport) shake(conn net.Conn) error {

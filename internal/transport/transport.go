@@ -101,6 +101,7 @@ type Transport struct {
 	fence    fence
 	calls    callCounts
 	tls      atomic.Pointer[TLS]
+	refused  atomic.Bool
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc

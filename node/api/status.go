@@ -41,7 +41,8 @@ type ClusterInfo struct {
 	Placement      string `json:"placement"`
 	CtrlerReplicas int    `json:"ctrler_replicas"` // voters wanted
 	GroupReplicas  int    `json:"group_replicas"`
-	Version        int    `json:"version"` // the cluster version
+	AutoVoters     bool   `json:"auto_voters,omitempty"` // the hosts' files say "auto"
+	Version        int    `json:"version"`               // the cluster version
 }
 
 // ConfigInfo names the newest config that the node could learn of.

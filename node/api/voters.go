@@ -82,6 +82,11 @@ func (s *Status) fewVoters() []string {
 	var out []string
 	for _, g := range groups.order {
 		who := groups.names[g]
+		if s.Cluster.AutoVoters && g.voters == 1 {
+			out = append(out, fmt.Sprintf("%s %s one voter, so the loss of one node stops %s: the cluster goes to three voters once three hosts have room",
+				named(who), or("has", "have", who), or("it", "them", who)))
+			continue
+		}
 		roles := or("that role", "those roles", who)
 		if s.automatic() {
 			roles = "automatic roles"

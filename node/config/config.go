@@ -107,6 +107,8 @@ type Cluster struct {
 	RebalanceAfter time.Duration
 	// These say that the file omits the count. No Raft group shrinks to such a default.
 	CtrlerReplicasOmitted, GroupReplicasOmitted bool
+	// A count that is "auto" is 1 above, and rises to 3 once three hosts have room.
+	CtrlerReplicasAuto, GroupReplicasAuto bool
 }
 
 // The values of Cluster.Placement.

@@ -101,7 +101,7 @@ func TestGood(t *testing.T) {
 	}
 	want := Config{
 		Name: "host-a", DataDir: "/srv/shardkv", Weight: 1,
-		Cluster: Cluster{"shop", 64, Balanced, 3, 3, 1, 0, true, 5 * time.Minute, time.Minute, true, true},
+		Cluster: Cluster{"shop", 64, Balanced, 3, 3, 1, 0, true, 5 * time.Minute, time.Minute, true, true, false, false},
 		Roles:   Roles{true, []shard.GID{1, 2, 3}, false, 8},
 		Listen:  Addresses{"0.0.0.0:7379", "10.0.0.1:7380", "10.0.0.1:7381", "127.0.0.1:7382", ""},
 		Advertise: Addresses{

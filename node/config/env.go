@@ -108,7 +108,7 @@ func envValue(key, text string) (value any, why string) {
 		if value, err = strconv.ParseFloat(text, 64); err != nil {
 			why = "want a number, as in 2 or 0.5"
 		}
-	case accepts(key, int64(1)):
+	case accepts(key, int64(1)) && !accepts(key, text): // The voter counts also take a word.
 		if value, err = strconv.ParseInt(text, 10, 64); err != nil {
 			why = "want a whole number"
 		}

@@ -20,3 +20,15 @@ func TestOmittedCount(t *testing.T) {
 		t.Errorf("%+v, %v", c.Cluster, err)
 	}
 }
+
+func TestAutoCount(t *testing.T) {
+	host := testHost
+	host.Env = map[string]string{"SHARDKV_CLUSTER_GROUP_REPLICAS": "auto"}
+	c, err := Parse("f", []byte("[cluster]\nctrler_replicas = 'auto'\ngroup_replicas = 5"), host)
+	if k := c.Cluster; err != nil || !k.CtrlerReplicasAuto || !k.GroupReplicasAuto || k.CtrlerReplicas != 1 || k.GroupReplicas != 1 {
+		t.Errorf("%+v, %v", k, err)
+	}
+	if _, err := Parse("f", []byte("[cluster]\ngroup_replicas = 'three'"), testHost); err == nil {
+		t.Error("another word was accepted")
+	}
+}

@@ -44,6 +44,23 @@ var (
 	rate      = scalar(`"auto", "unlimited" or a rate in quotes, as in "12MiB/s"`, parseRate)
 )
 
+// voters reads a number of voters, or "auto", with which a cluster forms with one.
+func voters(field func(*Config) (n *int, auto *bool)) func(*Config, any) string {
+	return func(c *Config, v any) string {
+		n, auto := field(c)
+		*auto = v == "auto"
+		if *auto {
+			v = int64(1)
+		}
+		number, ok := v.(int64)
+		if !ok {
+			return want(`a whole number or "auto"`, v)
+		}
+		*n = int(number)
+		return ""
+	}
+}
+
 // given refuses the empty string where it would silently mean "not given".
 func given(set func(*Config, any) string) func(*Config, any) string {
 	return func(c *Config, v any) string {

@@ -52,10 +52,11 @@ func goalOf(t *topology.Table, reg catalog.Registry, gid shard.GID) reconcile.Go
 
 // NewCounts returns the voter counts that the ctrler's leader is to record.
 func (a *Service) NewCounts() map[shard.GID]int {
-	return newCounts(a.peers.Table(), a.peers.Registry(), append(view{Service: a}.groups(), 0))
+	return newCounts(a.peers.Table(), a.peers.Registry(), append(view{Service: a}.groups(), 0), a.planner.AutoVoters)
 }
 
-func newCounts(t *topology.Table, reg catalog.Registry, gids []shard.GID) map[shard.GID]int {
+// newCounts takes from planned what the planner makes of "auto".
+func newCounts(t *topology.Table, reg catalog.Registry, gids []shard.GID, planned func(shard.GID) int) map[shard.GID]int {
 	counts := map[shard.GID]int{}
 	for _, gid := range gids {
 		files, recorded := filesOf(t, gid), reg.Hosts.Voters[gid]
@@ -67,11 +68,25 @@ func newCounts(t *topology.Table, reg catalog.Registry, gids []shard.GID) map[sh
 			}
 			current = cmp.Or(recorded, max(current, voters)) // At version 1 it may have grown unrecorded.
 		}
-		if n := reconcile.Agree(current, slices.Collect(maps.Values(files))); n != recorded {
+		auto := max(current, planned(gid))
+		if pinnedWithRoom(t, files) >= reconcile.Grown {
+			auto = max(auto, reconcile.Grown)
+		}
+		if n := reconcile.Agree(current, reconcile.Resolve(slices.Collect(maps.Values(files)), auto)); n != recorded {
 			counts[gid] = n
 		}
 	}
 	return counts
+}
+
+// pinnedWithRoom counts the members of a group that have explicit roles, and whose disks are not short.
+func pinnedWithRoom(t *topology.Table, members map[string]reconcile.Count) (n int) {
+	for id := range members {
+		if host := t.Nodes[id].Report.Host; !host.Auto && !host.Short {
+			n++
+		}
+	}
+	return n
 }
 
 // votersAmong counts a group's voters, and those with a file; none without a leader.
@@ -129,12 +144,40 @@ func (a *Service) addCounts(s *api.Status) {
 	if i := slices.IndexFunc(s.Groups, func(g api.Group) bool { return g.InConfig }); i >= 0 {
 		s.Cluster.GroupReplicas = s.Groups[i].VotersWanted
 	}
+	addAuto(s, a.peers.Table())
+}
+
+// addAuto says whether the counts are "auto". It is a problem if they are still low on three hosts,
+// since their owner expects three copies.
+func addAuto(s *api.Status, t *topology.Table) {
+	var auto, stated []string
+	for _, n := range t.Nodes {
+		switch {
+		case !n.Answers || !n.Report.Host.Auto:
+		case n.Report.Counts.Group == reconcile.Auto:
+			auto = append(auto, n.Name)
+		default:
+			stated = append(stated, n.Name)
+		}
+	}
+	s.Cluster.AutoVoters = len(auto) > 0 && len(stated) == 0
+	if len(auto) == 0 || len(auto)+len(stated) < reconcile.Grown || s.Cluster.GroupReplicas >= reconcile.Grown {
+		return
+	}
+	cure := "it goes to three once three hosts have room for all groups: see their free disk space and roles.max_replicas"
+	if len(stated) > 0 {
+		slices.Sort(stated)
+		cure = "set cluster.ctrler_replicas and cluster.group_replicas to \"auto\" on " + strings.Join(stated, ", ") + " too, and restart there"
+	}
+	s.Problems = append(s.Problems, "the cluster has fewer than three copies of each key; "+cure)
 }
 
 func (a *Service) disagreement(gid shard.GID, key string) []string {
 	t, names := a.peers.Table(), map[int][]string{}
 	for id, f := range filesOf(t, gid) {
-		if f.Voters > 0 {
+		if f == reconcile.Auto {
+			names[a.Voters(gid)] = append(names[a.Voters(gid)], t.Nodes[id].Name+" by \"auto\"")
+		} else if f.Voters > 0 {
 			names[f.Voters] = append(names[f.Voters], t.Nodes[id].Name)
 		}
 	}

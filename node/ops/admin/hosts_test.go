@@ -41,7 +41,29 @@ func TestNewCounts(t *testing.T) {
 		"grown at version 1":       {0, 3, [3]int{1, 3, 3}},
 	} {
 		table, reg := ctrlerOfThree(c.recorded, c.files)
-		if got := newCounts(table, reg, []shard.GID{0})[0]; got != c.want {
+		if got := newCounts(table, reg, []shard.GID{0}, func(shard.GID) int { return 0 })[0]; got != c.want {
+			t.Errorf("%s: %d is recorded, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestAutoCounts(t *testing.T) {
+	for name, c := range map[string]struct {
+		recorded, planned, want int
+		explicitRoles           bool
+	}{
+		"no room":            {recorded: 1, planned: 1},
+		"room":               {recorded: 1, planned: 3, want: 3},
+		"three pinned hosts": {recorded: 1, explicitRoles: true, want: 3},
+		"it never falls":     {recorded: 5, planned: 3},
+	} {
+		table, reg := ctrlerOfThree(c.recorded, [3]int{1, 1, 1})
+		for id, n := range table.Nodes {
+			n.Report.Counts.Ctrler = reconcile.Auto
+			n.Report.Host.Auto = !c.explicitRoles
+			table.Nodes[id] = n
+		}
+		if got := newCounts(table, reg, []shard.GID{0}, func(shard.GID) int { return c.planned })[0]; got != c.want {
 			t.Errorf("%s: %d is recorded, want %d", name, got, c.want)
 		}
 	}

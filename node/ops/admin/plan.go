@@ -21,6 +21,7 @@ type Planner interface {
 	Drain(ctx context.Context, name string, dryRun bool) ([]planner.Step, error)
 	CancelDrain(ctx context.Context, name string, dryRun bool) ([]planner.Step, error)
 	Pause(ctx context.Context, paused bool) error
+	AutoVoters(gid shard.GID) int
 }
 
 // Rebalance stops or starts the planner.

@@ -1,6 +1,7 @@
 package rebalance
 
 import (
+	"cmp"
 	"slices"
 
 	"shardkv/ctrler"
@@ -38,7 +39,6 @@ func (s *Service) input(c *ctrler.Replica, r round) planner.Input {
 			}
 		}
 	}
-	in.Replicas = reconcile.Agree(cluster.GroupReplicas, counts)
 	add := func(gid shard.GID, left bool) {
 		g := s.groupOf(t, gid, in.Config.Num)
 		g.Voters, g.Shrink, g.Left = state.Hosts().Wanted(cluster, gid), state.Hosts().Voters[gid] > 0, left
@@ -49,6 +49,7 @@ func (s *Service) input(c *ctrler.Replica, r round) planner.Input {
 	for gid, g := range state.Groups() {
 		add(gid, g.Left || g.Abandoned > 0)
 	}
+	in.Replicas = cmp.Or(resolveAuto(in, t).group, reconcile.Agree(cluster.GroupReplicas, counts))
 	return in
 }
 

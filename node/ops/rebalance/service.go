@@ -72,6 +72,7 @@ type round struct {
 	loads  loads
 	links  links
 	writes writes
+	auto   autoCounts
 	begun  []planner.Step // under way
 }
 
@@ -124,7 +125,9 @@ func (s *Service) plan(ctx context.Context) (busy bool) {
 	r.loads = s.measure(ctx, r.loads)
 	r.links = s.collectLinks(ctx, r.links, c.State())
 	r.writes = s.collectWrites(ctx, r.writes)
-	plan := planner.Next(s.input(c, r))
+	in := s.input(c, r)
+	r.auto = resolveAuto(in, s.cfg.Peers.Table())
+	plan := planner.Next(in)
 	begun := slices.DeleteFunc(plan.Steps, func(step planner.Step) bool { return step.Waiting != "" })
 	if plan.Decision == nil || s.decide(ctx, c, *plan.Decision, begun, r.begun) {
 		r.begun = begun
