@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"shardkv/internal/consensus"
+	"shardkv/internal/consensus/history"
 	"shardkv/internal/shard"
 )
 
@@ -37,6 +38,9 @@ func (r *Replica) Query(num uint64) (shard.Config, error) {
 	}
 	return c, err
 }
+
+// History returns that of the replica's log.
+func (r *Replica) History() history.History { return r.raft.History() }
 
 // barrier returns once the state here holds everything that was acknowledged
 // before the call. Leader only.

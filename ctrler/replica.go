@@ -77,7 +77,7 @@ func Open(ctx context.Context, c Config) (_ *Replica, err error) {
 	}
 	r.raft, err = consensus.Open(ctx, consensus.Config{
 		ID: c.ID, Dir: filepath.Join(c.Dir, raftDir), Machine: applier{r},
-		Streams: c.Streams, Terms: c.Terms, Log: c.Log, Timing: c.Timing, Metrics: c.Metrics, Force: c.Force,
+		Streams: c.Streams, Terms: c.Terms, Log: c.Log, Timing: c.Timing, Metrics: c.Metrics, Force: c.Force, Version: c.Version,
 	})
 	if err != nil {
 		return nil, err

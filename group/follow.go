@@ -6,11 +6,15 @@ import (
 	"time"
 
 	"shardkv/internal/consensus"
+	"shardkv/internal/consensus/history"
 	"shardkv/internal/wave"
 )
 
 // ErrOtherEpoch: the point is of another epoch of the group than the replica.
 var ErrOtherEpoch = errors.New("another epoch of the group")
+
+// errOutOfTouch: the replica may have diverged, since no leader has compared their logs lately.
+var errOutOfTouch = errors.New("the replica has not heard its leader")
 
 // Point is a point of the group's log that its leader vouches for: a replica
 // that has applied Index shows every write that was acknowledged before Asked.
@@ -46,7 +50,7 @@ func (g *Group) PointFor(ctx context.Context, w consensus.Witness) (Point, error
 
 // Reached says whether this replica has applied the point.
 func (g *Group) Reached(p Point) bool {
-	return p.Epoch == g.cfg.Machine.Epoch && g.published.Load().Index >= p.Index
+	return p.Epoch == g.cfg.Machine.Epoch && g.published.Load().Index >= p.Index && g.replica.InTouchAt(p.Asked)
 }
 
 // Reach returns nil once this replica has applied the point; ErrOtherEpoch if it
@@ -55,8 +59,14 @@ func (g *Group) Reach(ctx context.Context, p Point) error {
 	if p.Epoch != g.cfg.Machine.Epoch {
 		return ErrOtherEpoch
 	}
+	if !g.replica.InTouchAt(p.Asked) {
+		return errOutOfTouch
+	}
 	return closed(g.replica.WaitApplied(ctx, p.Index))
 }
+
+// History returns that of the replica's log.
+func (g *Group) History() history.History { return g.replica.History() }
 
 // ReadReached answers reads, in order and as many as Read does, from what this
 // replica has applied, which must have reached the point: they are linearizable

@@ -207,6 +207,7 @@ func Open(ctx context.Context, c Config) (_ *Group, err error) {
 	c.Consensus.ID, c.Consensus.Dir = c.ServerID, filepath.Join(c.Dir, RaftDir)
 	c.Consensus.Machine, c.Consensus.Log = applier{g}, c.Log
 	c.Consensus.Shared = c.Shared
+	c.Consensus.Version = c.Version
 	if g.replica, err = consensus.Open(ctx, c.Consensus); err != nil {
 		return nil, err
 	}

@@ -12,15 +12,22 @@ import (
 // memory, and to be applied before that follower could lead.
 const maxBacklog = 32 << 20
 
-// admit reports whether the library may see a peer's request. One of a newer release
-// fails the replica before it changes the log.
+// admit reports whether the library may see a peer's request. One of a newer release,
+// or of another history, fails the replica before it changes the log.
 func (r *Replica) admit(request any) bool {
 	if err := checkRequest(request); err != nil {
 		r.fail(fmt.Errorf("received from the leader: %w", err))
 		return false
 	}
 	q, ok := request.(*raft.AppendEntriesRequest)
-	return !ok || len(q.Entries) == 0 || r.awaitMachine()
+	if !ok || len(q.Entries) == 0 {
+		return true
+	}
+	if r.overwritesCommitted(q) {
+		r.fail(ErrDiverged)
+		return false
+	}
+	return r.awaitMachine()
 }
 
 // awaitMachine waits until the backlog allows another append; false if that takes as long

@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/base/failpoint"
 	"shardkv/internal/base/fairshare"
 	"shardkv/internal/consensus/raftnet"
+	"shardkv/internal/version"
 )
 
 const (
@@ -23,6 +24,8 @@ const (
 	// maxInFlightBytes bounds their data together, and with it one append to the
 	// log, which must stay well within Timing.StoreStall.
 	maxInFlightBytes = 16 << 20
+
+	defaultSegmentBytes = 8 << 20
 )
 
 // Streams carries the Raft connections of one replica: incoming ones by
@@ -46,6 +49,8 @@ type Config struct {
 	// ends when ctx does; any number may run at once. Required.
 	Terms func(ctx context.Context, serverID string) (uint64, error)
 	Log   *slog.Logger // default: discards
+
+	Version func() version.Cluster // the node's cluster version; default: version.Latest
 
 	Timing  Timing
 	Bounds  Bounds
@@ -111,6 +116,9 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Streams != nil, "streams are missing")
 	need(c.Terms != nil, "terms is missing")
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	if c.Version == nil {
+		c.Version = func() version.Cluster { return version.Latest }
+	}
 	t := &c.Timing
 	defaultTo(&t.Election, 400*time.Millisecond)
 	defaultTo(&t.Commit, 50*time.Millisecond)
@@ -133,7 +141,7 @@ func (c Config) withDefaults() (Config, error) {
 	defaultTo(&b.SnapshotBytes, 8<<20)
 	defaultTo(&b.TrailingEntries, 16384)
 	defaultTo(&b.TrailingBytes, 64<<20)
-	defaultTo(&b.SegmentBytes, 8<<20)
+	defaultTo(&b.SegmentBytes, defaultSegmentBytes)
 	defaultTo(&b.CacheEntries, 512)
 	defaultTo(&b.CacheBytes, DefaultCacheBytes)
 	need(b.SnapshotBytes > 0 && b.TrailingBytes > 0, "a byte bound is negative")

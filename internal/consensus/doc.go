@@ -15,6 +15,7 @@
 //   - A log entry whose checksum does not hold is never applied nor sent.
 //   - A format of a newer release stops the replica with version.ErrUnknown
 //     and stays on disk.
+//   - A replica whose group has lost its committed entries is not elected, and stops with ErrDiverged.
 //   - An older snapshot never replaces a newer one.
 //   - What was received as a snapshot is installed, even across a crash.
 //

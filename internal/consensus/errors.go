@@ -28,6 +28,9 @@ var (
 	ErrDataLoss = raftlog.ErrDataLoss
 	// ErrDamaged: a log entry or a file does not match its checksum.
 	ErrDamaged = raftlog.ErrDamaged
+	// ErrDiverged: the group has gone on without entries that this replica has committed. It
+	// must be rebuilt under a new id, and may hold the only copy of acknowledged writes.
+	ErrDiverged = errors.New("its group has lost entries that it had committed, as happens when other hosts return from disk snapshots")
 	// ErrStalled: the disk, the machine or a leadership transfer hangs or gave
 	// up; the owner reopens the replica, in a new process if the disk is at fault.
 	ErrStalled = raftlog.ErrStalled

@@ -54,6 +54,9 @@ type applier struct {
 	moved   wake.Signal // more has been applied
 	entries []Entry     // scratch
 
+	history tracker
+	unsaved chan struct{} // woken when the history has more that is committed
+
 	bounds       Bounds
 	limits       Bounds        // of the next checkpoint, drawn anew after each
 	calm         time.Time     // from when a part of their bytes is enough
@@ -69,6 +72,7 @@ func newApplier(c Config, fail func(error), failed func() bool) *applier {
 	a := &applier{
 		machine: c.Machine, fail: fail, failed: failed, metrics: c.Metrics, bounds: c.Bounds, memtables: c.Shared.Memtables,
 		started: make(chan struct{}, 1), dirty: make(chan struct{}, 1), full: make(chan struct{}, 1),
+		unsaved: make(chan struct{}, 1),
 	}
 	a.drawLimits()
 	a.settle(c.Machine.Meta())
@@ -91,8 +95,10 @@ func (a *applier) meta() Meta { return *a.now.Load() }
 
 // settle publishes what the machine has applied and wakes who waits for it.
 func (a *applier) settle(m Meta) {
+	a.history.applied(m)
 	a.now.Store(&m)
 	a.moved.Wake()
+	wake.Poke(a.unsaved)
 }
 
 // Apply implements raft.FSM.

@@ -116,7 +116,7 @@ func (r *Replica) Stall(why string) { r.fail(fmt.Errorf("%w: %s", ErrStalled, wh
 func (r *Replica) Stop(reason error) { r.fail(fmt.Errorf("%w: %w", ErrStalled, reason)) }
 
 // Failed yields one error, here or to WhileLeading, when the replica has failed: it
-// serves nothing more and the owner closes it. ErrDamaged and ErrDataLoss: rebuild it
+// serves nothing more and the owner closes it. ErrDamaged, ErrDataLoss and ErrDiverged: rebuild it
 // under a new id. ErrStalled: reopen it, in a new process if it says that it is in use.
 func (r *Replica) Failed() <-chan error { return r.life.failed }
 

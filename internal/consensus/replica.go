@@ -126,6 +126,9 @@ func (r *Replica) open(ctx context.Context) error {
 	if err := r.force(); err != nil {
 		return fmt.Errorf("force a new membership: %w", err)
 	}
+	if err := r.loadHistory(); err != nil {
+		return err
+	}
 	return r.launch()
 }
 
@@ -212,9 +215,11 @@ func (r *Replica) launch() (err error) {
 		ID: r.c.ID, Streams: r.c.Streams, Logger: newLogger(r.c.Log), Timeout: t.RPC, Election: t.Election, Commit: t.Commit,
 		Leads: r.leads, Follows: r.follows, Left: r.left, Leaderless: r.leaderless, Voters: r.voterIDs, Down: r.life.down,
 		LastEntry: r.lastEntry, Admit: r.admit, Receive: r.snaps.Receive, WaitDurable: r.log.WaitDurable,
+		History: r.History, Confirm: r.stillLeads, Met: r.fsm.history.met, Version: r.c.Version,
+		Diverged: func() { r.fail(ErrDiverged) },
 	})
 	r.log.Hooks = raftlog.Hooks{
-		CompactLimit: r.compactLimit, Overlap: r.mayOverlap, Appended: r.trans.Appended,
+		CompactLimit: r.compactLimit, Overlap: r.mayOverlap, Appended: r.appended,
 		Consumed: func() uint64 { return min(r.fsm.meta().Index, r.trans.Slowest()) },
 	}
 	rf, err := raft.NewRaft(conf, r.fsm, r.log, &longLease{StableStore: r.log, conf: conf}, r.snaps, r.trans)
@@ -223,6 +228,11 @@ func (r *Replica) launch() (err error) {
 	}
 	r.raft, r.shutdown = rf, sync.OnceValue(rf.Shutdown) // only its first future waits for the library's goroutines
 	return nil
+}
+
+func (r *Replica) appended(logs []*raft.Log, bytes int) {
+	r.fsm.history.appended(logs...)
+	r.trans.Appended(logs[len(logs)-1].Index, bytes)
 }
 
 // lastEntry returns zeros if the log has no entry that can be read.
@@ -239,6 +249,7 @@ func (r *Replica) lastEntry() (index, term uint64) {
 func (r *Replica) start() {
 	r.loops.Go(r.follow)
 	r.loops.Go(r.checkpoints)
+	r.loops.Go(r.saveHistory)
 	go r.probes() // Close does not wait for voters that are silent
 }
 

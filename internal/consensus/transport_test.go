@@ -123,6 +123,7 @@ func TestReplacedLeaderAppendsNothing(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a", "b", "c")
 		w.propose(l, "x")
+		w.same("x")
 		synctest.Wait()
 		next, last := w.replicas[w.others(l)[0]], l.raft.LastIndex()
 		q := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3, ID: []byte(next.c.ID), Addr: []byte(next.c.ID)}, Term: l.Term() + 1}

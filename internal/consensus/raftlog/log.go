@@ -47,7 +47,7 @@ type Hooks struct {
 	// Overlap reports whether entries may be replicated while they are being synced.
 	Overlap func([]*raft.Log) bool
 	// Appended is called after each append, before the library replicates it.
-	Appended func(newest uint64, bytes int)
+	Appended func(logs []*raft.Log, bytes int)
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -183,7 +183,7 @@ func (e *Log) StoreLogs(logs []*raft.Log) error {
 	e.cache.add(logs)
 	e.sizes.add(logs)
 	if e.Appended != nil {
-		e.Appended(logs[len(logs)-1].Index, size)
+		e.Appended(logs, size)
 	}
 	if !async {
 		durable(nil)

@@ -75,37 +75,39 @@ func (n *Endpoint) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raf
 
 // AppendEntries implements raft.Transport.
 func (n *Endpoint) AppendEntries(_ raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
-	return n.call(to, q, a, n.Timeout)
+	return n.call(to, q.Term, q, a, n.Timeout)
 }
 
 // RequestVote implements raft.Transport.
 func (n *Endpoint) RequestVote(_ raft.ServerID, to raft.ServerAddress, q *raft.RequestVoteRequest, a *raft.RequestVoteResponse) error {
-	return n.call(to, q, a, n.Timeout)
+	return n.call(to, q.Term, q, a, n.Timeout)
 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (n *Endpoint) RequestPreVote(_ raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	return n.call(to, q, a, n.Timeout)
+	return n.call(to, noTerm, q, a, n.Timeout)
 }
 
 // TimeoutNow implements raft.Transport. The library gives a transfer up after one election
 // timeout, but refuses entries until this call returns, so the call waits no longer than that.
 func (n *Endpoint) TimeoutNow(_ raft.ServerID, to raft.ServerAddress, q *raft.TimeoutNowRequest, a *raft.TimeoutNowResponse) error {
-	return n.call(to, q, a, n.Election)
+	return n.call(to, noTerm, q, a, n.Election)
 }
 
-// call sends q and waits for a. A connection that has failed is not used again.
-func (n *Endpoint) call(to raft.ServerAddress, q raft.WithRPCHeader, a any, timeout time.Duration) error {
+// noTerm marks a call that changes neither the peer's vote nor its log, and needs no introduction.
+const noTerm = 0
+
+// call sends q in a term and waits for a. A connection that has failed is not used again.
+func (n *Endpoint) call(to raft.ServerAddress, term uint64, q raft.WithRPCHeader, a any, timeout time.Duration) error {
 	c, err := n.take(to, timeout)
 	if err != nil {
 		return err
 	}
-	err = c.SetDeadline(time.Now().Add(timeout))
-	if err == nil {
-		err = c.send(q)
+	if term != noTerm {
+		err = n.introduce(c, term)
 	}
 	if err == nil {
-		err = c.receive(a)
+		err = c.exchange(q, a, timeout)
 	}
 	if err != nil {
 		c.Close()
@@ -152,6 +154,18 @@ type peerConn struct {
 	net.Conn
 	in  *bufio.Reader
 	out *bufio.Writer
+
+	term uint64 // in which the peer has accepted this server's introduction
+}
+
+func (c *peerConn) exchange(q raft.WithRPCHeader, a any, timeout time.Duration) error {
+	if err := c.SetDeadline(time.Now().Add(timeout)); err != nil {
+		return err
+	}
+	if err := c.send(q); err != nil {
+		return err
+	}
+	return c.receive(a)
 }
 
 // send writes q at once, or if it is larger than the buffer, in as few pieces as
@@ -175,9 +189,6 @@ func (c *peerConn) receive(a any) error {
 	if err != nil {
 		return err
 	}
-	if err := decodeAnswer(kind, b[rpcHeadSize:], a); err != nil {
-		return err
-	}
-	_, err = c.in.Discard(len(b))
-	return err
+	defer c.in.Discard(len(b))
+	return decodeAnswer(kind, b[rpcHeadSize:], a)
 }

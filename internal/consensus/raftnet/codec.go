@@ -114,7 +114,11 @@ func decodeRequest(kind rpcKind, body []byte) (raft.WithRPCHeader, error) {
 	case rpcAppend:
 		a := &raft.AppendEntriesRequest{RPCHeader: readSender(r), Term: r.Uvarint(),
 			PrevLogEntry: r.Uvarint(), PrevLogTerm: r.Uvarint(), LeaderCommitIndex: r.Uvarint()}
-		a.Entries = readEntries(r)
+		limit := MaxAppendEntries
+		if a.Term == noTerm {
+			limit = maxIntroduction
+		}
+		a.Entries = readEntries(r, limit)
 		q = a
 	case rpcVote:
 		q = &raft.RequestVoteRequest{RPCHeader: readSender(r), Term: r.Uvarint(),
@@ -166,16 +170,16 @@ func appendEntryHead(b []byte, l *raft.Log) []byte {
 // readEntries reads the heads of the entries, then their data. The entries of a
 // call are one piece of memory, and so is their data: the log keeps the newest
 // ones in its cache, where they came together and go together.
-func readEntries(r *wire.Reader) []*raft.Log {
+func readEntries(r *wire.Reader, limit int) []*raft.Log {
 	n := r.Count(6)
-	if n > MaxAppendEntries {
-		r.Fail("an append of %d entries, at most %d", n, MaxAppendEntries)
+	if n > limit {
+		r.Fail("an append of %d entries, at most %d", n, limit)
 	}
 	if n == 0 || r.Err() != nil {
 		return nil
 	}
 	logs, entries := make([]raft.Log, n), make([]*raft.Log, n)
-	var sizes [MaxAppendEntries]uint64
+	sizes := make([]uint64, 0, MaxAppendEntries)
 	for i := range logs {
 		l := &logs[i]
 		l.Index, l.Term, l.Type = r.Uvarint(), r.Uvarint(), raft.LogType(r.Byte())
@@ -185,7 +189,7 @@ func readEntries(r *wire.Reader) []*raft.Log {
 		if ext := r.Bytes(); len(ext) > 0 {
 			l.Extensions = ext
 		}
-		sizes[i] = r.Uvarint()
+		sizes = append(sizes, r.Uvarint())
 		entries[i] = l
 	}
 	for i := range logs {

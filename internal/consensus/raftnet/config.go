@@ -7,6 +7,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/consensus/history"
+	"shardkv/internal/version"
 )
 
 // MaxAppendEntries bounds the entries of one AppendEntries call, one local append and one
@@ -47,6 +50,13 @@ type Config struct {
 	LastEntry   func() (index, term uint64) // of the local log; zeros if it is empty
 	Admit       func(request any) bool      // waits until the library may see a request; false drops it
 	WaitDurable func(index uint64) error    // waits until the local log has synced an entry
+
+	// These are for introductions; see introduce.go.
+	Version  func() version.Cluster
+	History  func() history.History // of the local log
+	Confirm  func(term uint64) bool // a majority confirms from now on that this server leads the term
+	Met      func(history.History)  // a caller's history was accepted
+	Diverged func()                 // the group has gone on without entries that are committed here
 
 	// Receive is snapshot.Store.Receive.
 	Receive func(q *raft.InstallSnapshotRequest, data io.Reader) (done func(), err error)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"shardkv/internal/consensus/history"
 )
 
 // pass lets the time of the bubble pass.
@@ -63,6 +65,7 @@ func testConfig(id string, s Streams) Config {
 		Leads: never, Left: never, Follows: func(term uint64) bool { return term == 1 },
 		Voters:      func() []raft.ServerID { return nil },
 		Admit:       func(any) bool { return true },
+		History:     func() history.History { return history.History{} },
 		WaitDurable: func(uint64) error { return nil },
 	}
 }

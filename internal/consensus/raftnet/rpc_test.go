@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
+	"shardkv/internal/consensus/history"
 	"shardkv/internal/wire"
 )
 
@@ -106,7 +107,7 @@ func TestAnswersArriveAsTheyAre(t *testing.T) {
 // If this fails, a peer of another version, or one gone mad, takes this server's
 // memory or is answered as if nothing were wrong.
 func TestRefusedRequests(t *testing.T) {
-	append33 := &raft.AppendEntriesRequest{RPCHeader: sender}
+	append33 := &raft.AppendEntriesRequest{Term: 1, RPCHeader: sender}
 	for range MaxAppendEntries + 1 {
 		append33.Entries = append(append33.Entries, &raft.Log{})
 	}
@@ -115,6 +116,7 @@ func TestRefusedRequests(t *testing.T) {
 		"kind 99":                {rpcVersion, 99, 0, 0, 0, 0},
 		"at most 5308416":        {rpcVersion, byte(rpcAppend), 0xff, 0, 0, 0},
 		"an append of 33":        sent(t, append33),
+		"an append of 514":       sent(t, introduction("a", history.History{Terms: make([]history.Term, history.MaxTerms+1)})),
 		"without a sender":       sent(t, &raft.TimeoutNowRequest{}),
 		"more than 922337203685": sent(t, &raft.InstallSnapshotRequest{RPCHeader: sender, Size: -1}),
 	} {

@@ -38,6 +38,7 @@ func (n *Endpoint) serve(c net.Conn) {
 	defer c.Close()
 	in := bufio.NewReaderSize(c, connBuffer)
 	var out []byte
+	var from caller
 	var term uint64 // of the newest append
 	defer func() { n.watch.closed(term) }()
 	for {
@@ -51,6 +52,10 @@ func (n *Endpoint) serve(c net.Conn) {
 		}
 		switch q := q.(type) {
 		case *raft.AppendEntriesRequest:
+			if q.Term == noTerm {
+				c.Write(appendAnswer(nil, n.meet(&from, historyOf(q)))) // an error shows in the next read
+				continue
+			}
 			if q.Term > term {
 				term = q.Term
 				n.watch.opened(q)

@@ -29,6 +29,10 @@ func (n *Endpoint) sendSnapshot(to raft.ServerAddress, q *raft.InstallSnapshotRe
 	if err != nil {
 		return err
 	}
+	if err := errors.Join(n.introduce(c, q.Term), c.SetDeadline(time.Time{})); err != nil {
+		c.Close()
+		return err
+	}
 	answered := make(chan error, 1)
 	go func() {
 		answered <- c.receive(a)
