@@ -152,7 +152,7 @@ func (n *Node) differs() string {
 // warnings tells what this node finds doubtful about itself, one line each.
 func (n *Node) warnings() []string {
 	return slices.Concat(n.steady.Warnings(n.cfg.Name), n.slowDisk.Warnings(n.cfg.Name), n.reloaded.Load().warnings(n.cfg.Name),
-		n.securityWarnings(), n.nameWarnings(), n.familyWarnings(), n.clientWarnings(), n.overloadWarnings())
+		n.securityWarnings(), n.nameWarnings(), n.familyWarnings(), n.clientWarnings(), n.overloadWarnings(), n.replicas.Warnings())
 }
 
 func (n *Node) overloadWarnings() []string {

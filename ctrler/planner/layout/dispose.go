@@ -3,6 +3,7 @@ package layout
 import (
 	"slices"
 
+	"shardkv/internal/consensus/history"
 	"shardkv/internal/shard"
 )
 
@@ -23,6 +24,8 @@ type Membership struct {
 	Generation uint64
 	Servers    []Server // committed, with no change under way
 	Voters     int      // how many the cluster wants; used for a group that the layout lacks
+
+	History history.History `json:",omitzero"` // of the leader's log; empty below cluster version 9
 }
 
 // Server is a member of a Raft group.
@@ -54,6 +57,12 @@ func (l Layout) Dispose(r Replica, m *Membership) Disposal {
 		return Close
 	}
 	return Delete
+}
+
+// Diverged says whether the group lacks entries that a replica had committed before the leader
+// was asked. No leader calls a replica that it has removed, so nothing else would find that out.
+func (m Membership) Diverged(r Replica, own history.History) bool {
+	return m.Epoch == r.Epoch && m.Generation == r.Generation && len(m.History.Terms) > 0 && m.History.Lacks(own)
 }
 
 // Unassigned says whether a host's replica is one to ask its leader about.

@@ -134,7 +134,7 @@ func TestOldMajorityIsFenced(t *testing.T) {
 	for i, n := range old {
 		logged(t, n, `(?s)(was recovered or abandoned.*){3}`)
 		swapAll(t, n, fmt.Sprint(i), fmt.Sprint(i+1))
-		madeAnew(t, n, `is fenced.*\.quarantine`)
+		madeAnew(t, n, `is fenced.*\.kept-`)
 	}
 	for _, n := range c.Nodes {
 		if awaitCheck(t, n); cli(t, n, 0, "config") != config {

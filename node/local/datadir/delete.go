@@ -37,7 +37,7 @@ func (d *Dir) Replicas() (gids []shard.GID, err error) {
 		if err := os.RemoveAll(r.Path + deleted); err != nil {
 			return nil, err
 		}
-		if files, err := os.ReadDir(r.Path); len(files) > 0 || err != nil && !absent(r.Path) || len(r.Quarantined()) > 0 {
+		if files, err := r.files(); len(files) > 0 || err != nil && !absent(r.Path) || len(r.Quarantined()) > 0 {
 			gids = append(gids, gid)
 		}
 	}

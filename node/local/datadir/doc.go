@@ -12,6 +12,7 @@
 //	base.bin                  in a group's replica: the config at which its epoch began
 //	force.json                in a replica: how it goes on as a survivor
 //	*.quarantine[2]           beside a replica: its files from before a rebuild
+//	*.kept-TIME-ID            likewise, but condemned and left to an operator; kept-TIME-ID inside an immovable replica
 //	*.deleted                 a replica whose deletion has begun
 //
 // A directory belongs to one node of one cluster. A server id never outlives any

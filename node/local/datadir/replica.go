@@ -136,9 +136,9 @@ func (r *Replica) empty() error {
 		return err
 	}
 	r.unload()
-	entries, err := os.ReadDir(r.Path)
-	for _, e := range entries {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(r.Path, e.Name())))
+	files, err := r.files()
+	for _, file := range files {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(r.Path, file)))
 	}
 	return err
 }

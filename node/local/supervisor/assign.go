@@ -122,7 +122,7 @@ func (s *Supervisor) dropStandby(ctx context.Context, sl *slot) {
 
 // delete removes a withdrawn replica. After an error the next round tries again.
 func (s *Supervisor) delete(sl *slot) {
-	if err := sl.dir.Delete(); err != nil {
+	if err := s.discard(sl); err != nil {
 		sl.log.Error(sl.noun+" cannot be deleted: make its directory writable; it is tried again", "dir", sl.dir.Path, "reason", err)
 		s.withdrawn = time.Now()
 		return
@@ -130,4 +130,17 @@ func (s *Supervisor) delete(sl *slot) {
 	sl.log.Info(sl.noun + " is deleted: it is not needed here")
 	s.setSlots(slices.DeleteFunc(slices.Clone(s.all()), func(other *slot) bool { return other == sl }))
 	s.peers.Wake()
+}
+
+// discard deletes a replica's directory, unless the replica is fenced or has diverged.
+func (s *Supervisor) discard(sl *slot) error {
+	if sl.dir.ID().ServerID != "" {
+		_ = s.enterRecovery(sl) // It may have been withdrawn before it was condemned.
+	}
+	if sl.dir.ID().Condemned != "" {
+		if _, err := s.keep(sl); err != nil {
+			return err
+		}
+	}
+	return sl.dir.Delete()
 }

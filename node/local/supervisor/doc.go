@@ -3,7 +3,7 @@
 //
 //	unknown format     it stays stopped and untouched until the process ends
 //	damage             it is rebuilt; until that is allowed it is reopened
-//	differs from peers it is rebuilt, and never reopened, even after a restart
+//	condemned          it is rebuilt, and never reopened, even after a restart
 //	anything else      it is reopened
 //
 // A rebuild gives up the replica's vote: its successor has a new server id. So
@@ -15,6 +15,10 @@
 // Another voter may still fail after the barrier. The old files therefore stay in
 // quarantine until the successor has replaced the old server, or disk space is
 // short. In both cases a new barrier must pass before they are deleted.
+//
+// A replica is condemned if it differs from its peers, has diverged, or is fenced by a recovery.
+// It may then have the only copy of acknowledged writes. So its files are kept until an
+// operator deletes them or disk space is short, also if the node no longer needs the replica.
 //
 // A node with automatic roles opens what is on its disk, and what it is assigned later.
 // That a replica is not assigned never suffices to delete it, because a recovered ctrler

@@ -88,7 +88,7 @@ func (s *Supervisor) rebuild(ctx context.Context, sl *slot, why string) {
 	if !s.abandoned(sl) && !sl.hasQuorum(ctx) {
 		return
 	}
-	oldFiles, err := s.vacate(sl.dir)
+	oldFiles, err := s.vacate(sl)
 	sl.rebuilding.Store(&why) // files may have been quarantined in spite of an error
 	if err != nil {
 		sl.log.Error(sl.noun+" cannot be made anew", "reason", err)
@@ -100,7 +100,11 @@ func (s *Supervisor) rebuild(ctx context.Context, sl *slot, why string) {
 }
 
 // vacate makes way for a new replica and says what became of the old files.
-func (s *Supervisor) vacate(dir *datadir.Replica) (string, error) {
+func (s *Supervisor) vacate(sl *slot) (string, error) {
+	dir := sl.dir
+	if dir.ID().Condemned != "" {
+		return s.keep(sl)
+	}
 	if s.cfg.Disk.State().Short {
 		return "deleted: disk space is short", dir.Reset()
 	}

@@ -21,10 +21,10 @@ var errOldEpoch = errors.New("the group was created anew")
 func (s *Supervisor) groupSlot(gid shard.GID) *slot {
 	sl := &slot{
 		dir: s.cfg.Dir.Replica(gid), log: s.cfg.Log.With("group", gid),
-		noun: "replica", title: fmt.Sprintf("replica of group %d", gid), closeRoom: datadir.StoreRoom,
+		noun: "replica", title: titleOf(gid), closeRoom: datadir.StoreRoom,
 	}
 	sl.open = func(ctx context.Context) (replica, error) {
-		if s.abandoned(sl) { // A new epoch would delete the files instead of quarantining them.
+		if sl.dir.ID().Epoch > 0 { // A new epoch would delete the files of a fenced replica.
 			if err := s.enterRecovery(sl); err != nil {
 				return nil, err
 			}
@@ -98,7 +98,7 @@ func (c ctrlerReplica) Raft() consensus.Status { return c.Status() }
 func (s *Supervisor) ctrlerSlot() *slot {
 	// Below the store's reserve the ctrler fails where a group waits, so it stays
 	// down until that much is free.
-	sl := &slot{dir: s.cfg.Dir.Replica(0), log: s.cfg.Log, noun: "ctrler replica", title: "ctrler replica", closeRoom: datadir.StoreReserve}
+	sl := &slot{dir: s.cfg.Dir.Replica(0), log: s.cfg.Log, noun: "ctrler replica", title: titleOf(0), closeRoom: datadir.StoreReserve}
 	sl.open = func(ctx context.Context) (replica, error) {
 		if err := s.enterRecovery(sl); err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
+	"shardkv/internal/consensus/history"
 	"shardkv/internal/version"
 	"shardkv/node/local/datadir"
 )
@@ -23,6 +24,7 @@ const retryEvery = 500 * time.Millisecond
 // replica is an open replica of a group or of the ctrler.
 type replica interface {
 	Raft() consensus.Status
+	History() history.History
 	Transfer(context.Context) error
 	DiskHangs()
 	Stop(reason error)
@@ -148,8 +150,12 @@ func (s *Supervisor) awaitRoom(ctx context.Context, sl *slot, bytes int64) {
 // peers, and repeats an earlier attempt that failed.
 func (sl *slot) saveVerdict(err error) {
 	var differs *group.DiffersError
-	if errors.As(err, &differs) && !errors.Is(err, version.ErrUnknown) && sl.dir.ID().Condemned == "" {
+	switch {
+	case errors.Is(err, version.ErrUnknown), sl.dir.ID().Condemned != "":
+	case errors.As(err, &differs):
 		sl.dir.Condemn(differs.Error())
+	case errors.Is(err, consensus.ErrDiverged):
+		sl.dir.Condemn("has diverged (" + consensus.ErrDiverged.Error() + ")")
 	}
 	if err := sl.dir.Save(); err != nil {
 		sl.log.Error("replica cannot be marked as wrong: let this node run and make room, or its directory writable; it is tried again",

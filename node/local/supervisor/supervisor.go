@@ -138,6 +138,7 @@ func (s *Supervisor) Run(ctx context.Context, p Peers, a Assignments) {
 		s.start(ctx, sl)
 	}
 	s.running.Go(func() { s.balanceLeaders(ctx) })
+	s.running.Go(func() { s.makeRoom(ctx) })
 	if s.cfg.Master != nil {
 		s.running.Go(func() { s.followMaster(ctx) })
 	}

@@ -184,7 +184,8 @@ func TestNoRebuildWithoutQuorum(t *testing.T) {
 		r.start()
 		r.want(2, 0, "once a majority of the voters works without it")
 		r.alone.Store(false)
-		r.want(3, 1, " on a "+errDiffers.Error()+": rebuilding")
+		r.want(3, 0, " on a "+errDiffers.Error()+": rebuilding")
+		r.wantKept(errDiffers.Error())
 	})
 }
 
@@ -211,7 +212,7 @@ func TestSimultaneousFailuresKeepAMajority(t *testing.T) {
 				settle()
 				kept := voters
 				for _, r := range rigs {
-					kept -= len(r.sl.dir.Quarantined())
+					kept -= len(r.cfg.Dir.Kept())
 				}
 				if sound := voters - failing; kept <= voters/2 || sound > voters/2 && kept != sound {
 					t.Errorf("%d of %d voters failed, %d kept their state", failing, voters, kept)

@@ -21,9 +21,11 @@ func (s *Service) Assigned() (gids []shard.GID, known bool) {
 
 // Dispose implements supervisor.Assignments.
 func (s *Service) Dispose(ctx context.Context, gid shard.GID, id datadir.ReplicaID, closed bool) layout.Disposal {
+	r := layout.Replica{Host: s.cfg.Name, GID: gid, Server: id.ServerID, Epoch: id.Epoch, Generation: id.Generation(), Closed: closed}
 	var m *layout.Membership
 	if l := s.cfg.Peers.Registry().Layout; !l.IsRetired(gid) {
-		if id.ServerID == "" || !l.Unassigned(s.cfg.Name, gid) {
+		own, known := s.cfg.Replicas.History(gid)
+		if id.ServerID == "" || !known || !l.Unassigned(s.cfg.Name, gid) {
 			return layout.Keep
 		}
 		var err error
@@ -31,8 +33,11 @@ func (s *Service) Dispose(ctx context.Context, gid shard.GID, id datadir.Replica
 		if err != nil {
 			return layout.Keep
 		}
+		if m != nil && m.Diverged(r, own) {
+			s.cfg.Replicas.Diverged(gid)
+			return layout.Keep
+		}
 	}
-	r := layout.Replica{Host: s.cfg.Name, GID: gid, Server: id.ServerID, Epoch: id.Epoch, Generation: id.Generation(), Closed: closed}
 	return s.cfg.Peers.Registry().Layout.Dispose(r, m)
 }
 
@@ -51,6 +56,7 @@ func (s *Service) serveMembership(ctx context.Context, _ string, gid shard.GID) 
 	for _, server := range st.Servers {
 		m.Servers = append(m.Servers, layout.Server{ID: server.ID, Host: s.cfg.Peers.Name(shard.NodeOf(server.ID)), Voter: server.Voter})
 	}
+	m.History = s.cfg.Replicas.HistoryToSend(gid)
 	return &m, nil
 }
 
