@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -54,8 +55,11 @@ func (r *Replica) repair(ctx context.Context) error {
 	}
 	groups, err := r.sendDue(ctx, groups)
 	s := r.State()
-	if err != nil || !s.NeedsRepair(groups) {
+	if err != nil {
 		return err
+	}
+	if !s.NeedsRepair(groups) {
+		return r.checkConfigs(ctx, groups)
 	}
 	if missing := s.Missing(groups); len(missing) > 0 {
 		return &placement.Refusal{Text: waitsFor(missing[0])} // the others go on with their moves meanwhile
@@ -68,6 +72,20 @@ func (r *Replica) repair(ctx context.Context) error {
 	r.log.Warn("shards repaired", "config", done.Num, "empty", ranges(done.Empty), "may_lack_writes", ranges(done.Stale))
 	_, err = r.sendDue(ctx, groups)
 	return err
+}
+
+// checkConfigs refuses a group that has applied a config which the ctrler has forgotten.
+func (r *Replica) checkConfigs(ctx context.Context, groups []migrate.Inventory) error {
+	for _, inv := range groups {
+		if inv.Config <= r.State().Newest().Num {
+			continue
+		}
+		if newest, err := r.Newest(ctx); err == nil && inv.Config > newest.Num {
+			return &placement.Refusal{Text: fmt.Sprintf("group %d has config %d, and the ctrler only %d, as after its hosts returned from disk snapshots: "+
+				"stop all its hosts but one, and run `shardkv ctrler recover --from` that one", inv.GID, inv.Config, newest.Num)}
+		}
+	}
+	return nil
 }
 
 // inspect returns the inventories of the groups whose leaders answer.

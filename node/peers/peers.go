@@ -102,6 +102,7 @@ func Open(c Config) (*Peers, error) {
 	}
 	p.serve()
 	p.poller.Start()
+	p.calls.Tasks.Go(func() { catalog.Verify(p.calls.Tasks.Ctx, p.configs, p.registry) })
 	return p, nil
 }
 

@@ -1,6 +1,6 @@
 // Package catalog keeps a node's copies of what the ctrler has recorded: the configs and the
 // registry. It fetches them from whoever has newer ones. Neither goes back, unless the
-// ctrler is recovered.
+// ctrler is recovered or returns from disk snapshots.
 package catalog
 
 import (
@@ -88,6 +88,9 @@ func (h *Configs) Heard(node string, num uint64) {
 		defer h.fetching.Store(false)
 		ctx, cancel := context.WithTimeout(h.calls.Tasks.Ctx, fetchTimeout)
 		defer cancel()
+		if h.settledByCtrler(ctx, node, num) {
+			return
+		}
 		adopt := h.Adopter()
 		if configs, err := h.configsOf(ctx, node, 0, 1); err != nil {
 			h.log.Debug("newer config not fetched", "from", h.name(node), "reason", err)
