@@ -196,6 +196,9 @@ func (b *Batch) Fail(err error) {
 	}
 }
 
+// Err returns the fault that the batch has met, if any.
+func (b *Batch) Err() error { return b.err }
+
 // Commit makes the batch and the meta at m.Index, which must be greater than
 // the last committed index, what readers see. If the file system lacks the room
 // for it (see admit) it changes nothing and returns ErrFull; the batch is kept, and

@@ -42,6 +42,7 @@ func (c *command) backup() *ucli.Command {
 			Flags: []ucli.Flag{&ucli.IntFlag{Name: "db", Usage: "the key's database `N`"}, instanceRoleFlag()},
 		},
 		{Name: "unfollow", Usage: "tell the cluster that `backup follow` has ended for good, so that status stops warning", Before: arity(0, 0), Action: c.unfollow},
+		c.backupSalvage(),
 		backupCommand("verify", "SRC", "check every file of a backup or of all restore points; needs no cluster", c.verifyBackup),
 		backupCommand("restore", "SRC", "load a backup or a point into an empty cluster, or with --match into a serving one", c.restoreBackup, restoreFlags()...),
 	}}
@@ -99,7 +100,11 @@ func instanceRoleFlag() ucli.Flag {
 
 // storageOptions returns options without a cluster.
 func (c *command) storageOptions(cmd *ucli.Command) (o archive.Options, bar *backupProgress, err error) {
-	storage, err := archive.Open(cmd.Args().First(), cmd.Bool("instance-role"))
+	return c.storageOptionsFor(cmd, cmd.Args().First())
+}
+
+func (c *command) storageOptionsFor(cmd *ucli.Command, place string) (o archive.Options, bar *backupProgress, err error) {
+	storage, err := archive.Open(place, cmd.Bool("instance-role"))
 	if err != nil {
 		return o, nil, usagef("%v", err)
 	}

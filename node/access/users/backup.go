@@ -48,9 +48,14 @@ func (s *Service) Confirmed() bool {
 }
 
 // Export returns the stored users by name.
-func (s *Service) Export(ctx context.Context) (saved []backup.User) {
+func (s *Service) Export(ctx context.Context) []backup.User {
 	_ = s.Ready(ctx) // or the last known users are saved
-	records := s.Users().Records
+	return Saved(s.Users())
+}
+
+// Saved returns stored users as a backup has them.
+func Saved(users settings.Users) (saved []backup.User) {
+	records := users.Records
 	for _, key := range slices.Sorted(maps.Keys(records)) {
 		if name, isUser := strings.CutPrefix(key, userPrefix); isUser {
 			_, rules, _ := strings.Cut(records[key], " ")
