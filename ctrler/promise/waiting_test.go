@@ -29,7 +29,8 @@ func TestWaiting(t *testing.T) {
 		want  []string
 	}{
 		{"alone", View{Members: []Member{member("c")}}, Saved{}, []string{"1 of 3 ctrler nodes have met"}},
-		{"unheard", View{[]Member{member("c")}, []string{"h1:7381", "h2:7381"}}, Saved{},
+		{"delayed", View{Members: []Member{member("c")}, Delay: "a moment"}, Saved{}, []string{"a moment", "1 of 3 ctrler nodes have met"}},
+		{"unheard", View{Members: []Member{member("c")}, Unheard: []string{"h1:7381", "h2:7381"}}, Saved{},
 			[]string{"nobody answers at h1:7381, h2:7381, listed in gossip.join", "1 of 3 ctrler nodes have met"}},
 		{"shards", View{Members: []Member{member("c"), other(func(s *Setup) { s.Shards = 8 })}}, Saved{},
 			[]string{"host-b has shards = 8, this node 16", "1 of 3 ctrler nodes have met"}},
