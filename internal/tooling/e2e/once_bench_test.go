@@ -32,12 +32,12 @@ func BenchmarkOnce(b *testing.B) {
 		{"EXEC", 1, func() [][]string { return [][]string{{"MULTI"}, incr(), incr(), {"EXEC"}} }},
 	} {
 		b.Run(load.name, func(b *testing.B) {
-			cpuPerRequest(b, c, load.depth, true, load.request) // creates the keys and most records
+			measureRequests(b, c, load.depth, true, load.request) // creates the keys and most records
 			var plain, once float64
 			const rounds = 3
 			for range rounds {
-				plain += cpuPerRequest(b, c, load.depth, false, load.request)
-				once += cpuPerRequest(b, c, load.depth, true, load.request)
+				plain += measureRequests(b, c, load.depth, false, load.request).cpu
+				once += measureRequests(b, c, load.depth, true, load.request).cpu
 			}
 			b.ReportMetric(plain/rounds*1e6, "µs-plain")
 			b.ReportMetric(once/plain, "once/plain")
@@ -45,8 +45,11 @@ func BenchmarkOnce(b *testing.B) {
 	}
 }
 
-// cpuPerRequest returns the CPU seconds that all nodes spend on a request in one round.
-func cpuPerRequest(b *testing.B, c *harness.Cluster, depth int, once bool, request func() [][]string) float64 {
+// requestCost is the CPU seconds that all nodes spend on a request, and the requests per second.
+type requestCost struct{ cpu, rate float64 }
+
+// measureRequests runs 50 connections for one round.
+func measureRequests(b *testing.B, c *harness.Cluster, depth int, once bool, request func() [][]string) requestCost {
 	cpu := func() (seconds float64) {
 		for _, n := range c.Nodes {
 			seconds += harness.CPUSeconds(n.Pid())
@@ -83,5 +86,5 @@ func cpuPerRequest(b *testing.B, c *harness.Cluster, depth int, once bool, reque
 	for _, n := range done {
 		total += n
 	}
-	return (cpu() - before) / float64(total)
+	return requestCost{(cpu() - before) / float64(total), float64(total) / time.Since(start).Seconds()}
 }

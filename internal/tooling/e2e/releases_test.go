@@ -25,7 +25,7 @@ import (
 const thisRelease = ""
 
 // lastRelease returns the Spec.Bin of the last release.
-func lastRelease(t *testing.T) string {
+func lastRelease(t testing.TB) string {
 	t.Helper()
 	bin, err := harness.Released(harness.LastRelease)
 	must(t, err)
@@ -67,7 +67,7 @@ func keepsReplies(t *testing.T, source *harness.Node, reads []string) func(*harn
 }
 
 // awaitCheck waits as the manual says: until status --check exits with 0.
-func awaitCheck(t *testing.T, n *harness.Node) {
+func awaitCheck(t testing.TB, n *harness.Node) {
 	t.Helper()
 	must(t, harness.Await(90*time.Second, func(ctx context.Context) error {
 		if err := n.Serving(ctx); err != nil {
