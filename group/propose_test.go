@@ -46,7 +46,7 @@ func TestLeaderLogsOnlyWhatReplicasUnderstand(t *testing.T) {
 // If this fails, a large transaction fills the memtable at full speed, and every client stalls.
 func TestApplyIsPacedByItsPart(t *testing.T) {
 	var intents txn.Table
-	intents.Add(&txn.Record{Step: txn.Step{Kind: txn.Prepare, ID: txn.ID{Seq: 1}, Part: 7}, Bytes: 1 << 20})
+	intents.Add(&txn.Record{Step: txn.Step{Kind: txn.Prepare, ID: txn.ID{Seq: 1}, Part: 7}, Bytes: 1 << 20}, shard.Map{})
 	for seq, want := range map[uint64]int{1: 1<<20 + 40, 2: 40} {
 		apply := machine.EncodedBatch{Data: make([]byte, 40), Step: &txn.Step{Kind: txn.Apply, ID: txn.ID{Seq: seq}}}
 		if got := storedBytes(&intents, apply); got != want {
