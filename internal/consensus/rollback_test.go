@@ -56,6 +56,7 @@ func (w *world) proposeMany(prefix string, n int) (commands []string) {
 // rollback is one way in which a and b lose what c has.
 type rollback struct {
 	elections   int  // after the snapshot, before the lost writes; with 1, the terms are equal
+	skipsTerms  bool // before those, elections fail, so that no term is in both logs
 	lost, later int  // writes before and after the return of a and b
 	killed      bool // no machine has a checkpoint
 	leaderless  bool // c returns while a and b restart
@@ -90,6 +91,13 @@ func (c rollback) run(t *testing.T) {
 		restores = append(restores, w.diskSnapshot(id))
 		w.start(id)
 		pass(time.Second)
+	}
+	if c.skipsTerms {
+		q := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("c")}, Term: w.leader().Term() + 10}
+		if err := w.replicas["c"].trans.Endpoint.AppendEntries("a", "a", q, new(raft.AppendEntriesResponse)); err != nil {
+			t.Fatal(err)
+		}
+		pass(5 * time.Second)
 	}
 	for range c.elections {
 		w.leader().Transfer(t.Context())
@@ -138,7 +146,7 @@ func TestDivergedReplicaStops(t *testing.T) {
 		"before any write":           {elections: 3, lost: 20},
 		"killed in the same term":    {elections: 1, lost: 20, later: 40, killed: true},
 		"as a candidate":             {elections: 3, lost: 40, later: 20, leaderless: true},
-		"as a candidate, all killed": {elections: 3, lost: 40, later: 1, leaderless: true, killed: true},
+		"as a candidate, all killed": {skipsTerms: true, lost: 40, later: 1, leaderless: true, killed: true},
 		"with its log compacted":     {elections: 3, lost: compacted, later: 20},
 	} {
 		for _, c.version = range []version.Cluster{version.Floor, version.LogConflicts} {
