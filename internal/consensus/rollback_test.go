@@ -125,7 +125,8 @@ func (c rollback) run(t *testing.T) {
 	diverged := w.replicas["c"]
 	before := diverged.History()
 	w.until(10*time.Second, "VERDICT", func() bool { return diverged.Status().Failed != nil })
-	if err := diverged.Status().Failed; !errors.Is(err, ErrDiverged) || diverged.InTouchAt(time.Now()) && !c.leaderless {
+	introduced := c.version >= version.LogConflicts // Otherwise heartbeats reach it before the first append does.
+	if err := diverged.Status().Failed; !errors.Is(err, ErrDiverged) || diverged.InTouchAt(time.Now()) && !c.leaderless && introduced {
 		t.Fatalf("c has failed with %v, or would have served reads", err)
 	}
 	if after := diverged.History(); !slices.Equal(after.Terms, before.Terms) {
@@ -149,10 +150,12 @@ func TestDivergedReplicaStops(t *testing.T) {
 		"as a candidate, all killed": {skipsTerms: true, lost: 40, later: 1, leaderless: true, killed: true},
 		"with its log compacted":     {elections: 3, lost: compacted, later: 20},
 	} {
-		for _, c.version = range []version.Cluster{version.Floor, version.LogConflicts} {
-			t.Run(fmt.Sprint(name, " at version ", c.version), func(t *testing.T) { synctest.Test(t, c.run) })
-		}
+		c.version = version.LogConflicts
+		t.Run(name, func(t *testing.T) { synctest.Test(t, c.run) })
 	}
+	t.Run("without introductions", func(t *testing.T) {
+		synctest.Test(t, rollback{lost: 20, later: 40, version: version.Floor}.run)
+	})
 }
 
 // These need what only the history's file remembers.

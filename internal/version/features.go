@@ -60,12 +60,10 @@ const (
 	SeparateValues = V8 // A long string or hash value shares a row with its expiry, and is written again when that changes.
 	Standby        = V8 // A cluster cannot be demoted, and does not close when another takes over its destination.
 
-	AutoVoters       = V9 // The numbers of voters cannot be "auto".
-	CheckedWalks     = V9 // A commit does not check what a script found by walking the keys.
+	CheckedWalks     = V9 // A script cannot hold a pattern, so its walks are atomic only against other walks.
 	ClockOffset      = V9 // Log time that is ahead of the clocks stops until they catch up.
-	LogConflicts     = V9 // Replicas compare their logs only by index and term.
+	LogConflicts     = V9 // Replicas do not introduce themselves with the history of their logs.
 	Machines         = V9 // The planner does not know which nodes share a machine.
 	NumberedMessages = V9 // A node cannot tell that it has missed published messages.
-	PipelineOrder    = V9 // A pipeline's writes to several groups are ordered only by slower means.
 	SeededUsers      = V9 // A user with `stored` is a user of the file.
 )

@@ -20,8 +20,7 @@ import (
 // and then introduces itself again. If it still lacks what the peer had committed before the
 // confirmation, the group has gone on without those entries, and the peer has diverged.
 //
-// An introduction is an append of term 0, which a release without introductions rejects like any
-// outdated append. Its entries are the first and the last of each term, without their data.
+// An introduction is an append of term 0. Its entries are the first and the last of each term, without their data.
 
 // maxIntroduction bounds the entries of an introduction.
 const maxIntroduction = 2 * history.MaxTerms
@@ -30,7 +29,7 @@ var errLacks = errors.New("the caller's log lacks entries that are committed her
 
 // introduce presents this server's history on a connection, unless it has done so in the term.
 func (n *Endpoint) introduce(c *peerConn, term uint64) error {
-	if c.term == term {
+	if c.term == term || n.Version() < version.LogConflicts {
 		return nil
 	}
 	err := n.present(c)
@@ -47,9 +46,6 @@ func (n *Endpoint) present(c *peerConn) error {
 	h := n.History()
 	if len(h.Terms) == 0 {
 		return nil
-	}
-	if n.Version() < version.LogConflicts { // A peer may take no more entries than those of any append.
-		h.Terms = h.Terms[max(0, len(h.Terms)-MaxAppendEntries/2):]
 	}
 	return c.exchange(introduction(n.ID, h), new(raft.AppendEntriesResponse), n.Timeout)
 }
