@@ -13,14 +13,22 @@ func (v *View) InTheWay(q *txn.Query) *txn.Record {
 	return v.txns.InTheWay(q.Ops, q.Owner, func(s shard.ID) bool { return v.Accepts(s) == OK })
 }
 
-// answerPatterns answers a txn.AwaitPatterns with the clocks, unless the hold would be refused.
+// answerPatterns answers a query on patterns with the clocks, unless a hold is gone or would be refused.
 func (v *View) answerPatterns(q *txn.Query, clocks txn.Answer) txn.Answer {
-	code := v.Accepts(q.Shard)
-	if code == OK && v.version < version.CheckedWalks {
-		code = Unsupported
+	for _, s := range q.Shards {
+		code := v.Accepts(s)
+		if code == OK && v.version < version.CheckedWalks {
+			code = Unsupported
+		}
+		if code != OK {
+			return txn.Answer{Code: uint8(code), Shard: s, Ask: v.Ask(s)}
+		}
+		if q.Kind == txn.ConfirmPatterns && !v.txns.HasPatterns(s, q.Ops, q.Owner) {
+			return txn.Answer{Verdict: txn.Conflict}
+		}
 	}
-	if code != OK {
-		return txn.Answer{Code: uint8(code), Shard: q.Shard, Ask: v.Ask(q.Shard)}
+	if q.Kind == txn.ConfirmPatterns {
+		return clocks
 	}
 	if holder := v.InTheWay(q); holder != nil {
 		return v.refuse(q, holder, clocks.Now)
@@ -45,6 +53,7 @@ func (m *Machine) holdByShard(tx Tx, hold txn.Record) {
 	hold.Covered = nil
 	for _, s := range shards {
 		hold.Shard = s
+		hold.Home = s
 		m.putRecord(tx, &hold)
 	}
 }
@@ -54,7 +63,7 @@ func (m *Machine) hasWideHold(id txn.ID) bool {
 }
 
 // releasePatterns executes the Rollback of a wide hold. It ends all holds with that ID in the served
-// shards, since their attempt can no longer commit. After Conflict, the sender asks each shard.
+// shards, since one is of no use without the others. After Conflict, the sender asks each shard.
 func (m *Machine) releasePatterns(tx Tx, rollback *txn.Step) txn.Verdict {
 	for _, rec := range m.txns.All() {
 		if rec.ID == rollback.ID && m.serves(rec.Shard) {

@@ -20,7 +20,7 @@ const (
 // leader's running clock, or 0.
 func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 	a := txn.Answer{Clock: v.clock, Now: max(now, v.clock), Offset: v.offset, Position: v.history.End(), Here: true}
-	if q.Kind == txn.AwaitPatterns {
+	if q.OnPatterns() {
 		return v.answerPatterns(q, a)
 	}
 	if q.Kind == txn.Load {

@@ -109,6 +109,7 @@ func (a *Attempt) commitInPhases(commit *Step, rounds iter.Seq[[]Step]) error {
 		}
 		a.progress(1)
 	}
+	a.confirmHolds()
 	if a.err != nil {
 		return a.err
 	}

@@ -53,7 +53,7 @@ func FuzzPatternHold(f *testing.F) {
 
 func FuzzQuery(f *testing.F) {
 	r := kv.Range{From: []byte("a"), To: []byte("b"), Reverse: true, Hint: 3}
-	fuzzCodec(f, Query{Scan, someOps, true, Owner{1, 2}, false, true, 500, false, true, true, true, 77, r, Position{4, 5}, 0, false, false, 0, false, nil}, (*Query).Append, ReadQuery)
+	fuzzCodec(f, Query{Scan, someOps, true, Owner{1, 2}, false, true, 500, false, true, true, true, 77, r, Position{4, 5}, nil, false, false, 0, false, nil}, (*Query).Append, ReadQuery)
 }
 
 func FuzzAnswer(f *testing.F) {

@@ -38,7 +38,7 @@ func (o Op) further(elements []kv.Element) Op {
 }
 
 // needsParts says whether the keys outweigh two parts, as any copy with a kv.Source does. An attempt
-// with holds of patterns needs them too, since its home may have none of its keys.
+// with holds of patterns needs them too, since it must lock all its keys before it confirms those.
 func (a *Attempt) needsParts(keys []*key) bool {
 	weight := 0
 	for _, k := range keys {
@@ -130,7 +130,6 @@ func (a *Attempt) schedules(id ID, keys []*key) (all []*schedule, commit Step) {
 	slices.SortStableFunc(all, func(a, b *schedule) int { return cmp.Compare(len(b.rounds), len(a.rounds)) })
 	home := &all[0].rounds[0][0]
 	commit.Shard, commit.Home, commit.Stamp = home.Shard, home.Shard, home.Stamp
-	a.walks.requireHolds(&commit)
 	return all, commit
 }
 
@@ -164,7 +163,6 @@ func (a *Attempt) commitInParts(id ID, keys []*key) error {
 		}
 	}
 	err := a.commitInPhases(&commit, all)
-	a.walks.inDoubt = errors.Is(err, ErrInDoubt)
 	a.cleanup = cleanupAfter(err, &commit, stepsTo(commit.Participants))
 	if err != nil {
 		return err

@@ -69,6 +69,20 @@ func (t *Table) patternHolders(key kv.Key, yield func(*Record, int) bool) {
 	}
 }
 
+// HasPatterns says whether an attempt holds each of some patterns in a shard.
+func (t *Table) HasPatterns(s shard.ID, wanted []Op, owner Owner) bool {
+	held := map[kv.Key]bool{}
+	for _, rec := range t.OfShard(s) {
+		if rec.Link != PatternHold || rec.Owner != owner {
+			continue
+		}
+		for i := range rec.Ops {
+			held[rec.Ops[i].Key] = true
+		}
+	}
+	return !slices.ContainsFunc(wanted, func(op Op) bool { return !held[op.Key] })
+}
+
 // InTheWay returns a part that keeps an attempt from holding some patterns in the served shards, or nil.
 // Another hold would show its walks keys that have expired, and a large transaction must be able to
 // add its other parts.

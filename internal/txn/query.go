@@ -24,6 +24,8 @@ const (
 	// AwaitPatterns asks for the clocks once nothing is in the way of a PatternHold with its Ops.
 	// With Drain, those who have reserved matching keys go first. It needs cluster version 9.
 	AwaitPatterns
+	// ConfirmPatterns asks whether the Owner still holds its Ops in all Shards. It needs cluster version 9.
+	ConfirmPatterns
 )
 
 const (
@@ -61,7 +63,8 @@ type Query struct {
 
 	Range kv.Range // for Scan; its Hint limits the rows
 	Since Position // for Validate
-	Shard shard.ID // for AwaitPatterns
+
+	Shards []shard.ID // of a query OnPatterns; at least one
 
 	Retry bool // the Cluster repeats it until it is served; not encoded
 	Local bool // a replica on the coordinator's node may answer this Load; not encoded
@@ -83,10 +86,13 @@ func (q *Query) ReadsThrough(rec *Record) bool {
 	return q.Committed != nil && rec.Readable() && (q.Kind != Validate || !q.Full) && q.Committed(rec.ID)
 }
 
+// OnPatterns says whether the names of the query's Ops are patterns.
+func (q *Query) OnPatterns() bool { return q.Kind == AwaitPatterns || q.Kind == ConfirmPatterns }
+
 // Route returns the shard whose group answers the query.
 func (q *Query) Route(m shard.Map) shard.ID {
-	if q.Kind == AwaitPatterns {
-		return q.Shard
+	if q.OnPatterns() {
+		return q.Shards[0]
 	}
 	return q.Ops[0].Shard(m)
 }
@@ -128,7 +134,9 @@ type Answer struct {
 }
 
 // Size returns the bytes that Append adds, or some more.
-func (q *Query) Size() int { return 80 + sizeOf(q.Ops) + len(q.Range.From) + len(q.Range.To) }
+func (q *Query) Size() int {
+	return 80 + 2*len(q.Shards) + sizeOf(q.Ops) + len(q.Range.From) + len(q.Range.To)
+}
 
 // Append appends the encoding of q.
 func (q *Query) Append(b []byte) []byte {
@@ -144,8 +152,8 @@ func (q *Query) Append(b []byte) []byte {
 	} else {
 		b = binary.AppendVarint(append(b, kind|withPriority), q.Priority)
 	}
-	if q.Kind == AwaitPatterns {
-		b = binary.AppendUvarint(b, uint64(q.Shard))
+	if q.OnPatterns() {
+		b = appendShards(b, q.Shards)
 	}
 	b = appendOps(b, q.Ops)
 	for _, flag := range q.flags() {
@@ -163,14 +171,17 @@ func (q *Query) flags() [6]*bool {
 func ReadQuery(r *wire.Reader) Query {
 	kind := r.Byte()
 	q := Query{Kind: QueryKind(kind &^ (withPriority | withoutRows | withoutTouch)), NoRows: kind&withoutRows != 0, NoTouch: kind&withoutTouch != 0}
-	if q.Kind > AwaitPatterns {
+	if q.Kind > ConfirmPatterns {
 		r.Fail("query of kind %d", kind)
 	}
 	if kind&withPriority != 0 {
 		q.Priority = r.Varint()
 	}
-	if q.Kind == AwaitPatterns {
-		q.Shard = shard.ReadID(r)
+	if q.OnPatterns() {
+		q.Shards = readShards(r)
+	}
+	if q.OnPatterns() && len(q.Shards) == 0 {
+		r.Fail("query without shards")
 	}
 	q.Ops = readOps(r)
 	if len(q.Ops) == 0 {

@@ -22,16 +22,15 @@ var Turn = kv.Key{DB: kv.FunctionDB, Name: "turn to walk"}
 // IDSource gives an attempt an ID whose lane no other one uses until Finish. Its error is a whole error reply.
 type IDSource interface{ NewID() (ID, error) }
 
-// walks is what an attempt holds for its walks. The holds are the parts of a transaction that never
-// commits, and whose home is the shard of Turn.
+// walks is what an attempt holds for its walks. The holds are the parts of a transaction that never commits.
 type walks struct {
-	turn    *key // nil until the first walk
-	id      ID
-	part    int // the last one that was sent
-	held    patterns
-	stamps  []int64 // by shard
-	kept    int64   // by Plan.Now
-	inDoubt bool    // the attempt's Commit may yet arrive
+	turn   *key // nil until the first walk
+	id     ID
+	part   int // the last one that was sent
+	held   patterns
+	stamps []int64 // by shard
+	kept   int64   // by Plan.Now
+	placed []Step  // the addresses of the Prepares that may have left a hold
 }
 
 // Walked says whether a body has tried to walk.
@@ -70,7 +69,7 @@ func (a *Attempt) holdPatterns(wanted patterns) {
 	groups := a.shardsByGroup()
 	queries := make([]Query, len(groups))
 	for i, shards := range groups {
-		queries[i] = Query{Kind: AwaitPatterns, Shard: shards[0], Ops: wanted, Owner: a.owner, Queue: true, Drain: a.walks.part == 0}
+		queries[i] = Query{Kind: AwaitPatterns, Shards: shards[:1], Ops: wanted, Owner: a.owner, Queue: true, Drain: a.walks.part == 0}
 	}
 	answers := a.query(queries)
 	if a.err == nil && a.walks.part == 0 {
@@ -129,10 +128,16 @@ func (a *Attempt) sendHolds(steps []Step) []error {
 		s.Link = PatternHold
 		s.ID = a.walks.id
 		s.Part = a.walks.part
-		s.Home = a.walks.turn.shard
+		s.Home = s.Shard
 		s.Owner = a.owner
 	}
-	_, errs := sendPrepares(a.cluster, steps)
+	holds, errs := sendPrepares(a.cluster, steps)
+	for _, hold := range holds {
+		same := func(s Step) bool { return s.Shard == hold.Shard && slices.Equal(s.Covered, hold.Covered) }
+		if len(hold.Ops) > 0 && !slices.ContainsFunc(a.walks.placed, same) {
+			a.walks.placed = append(a.walks.placed, Step{Shard: hold.Shard, Covered: hold.Covered})
+		}
+	}
 	return errs
 }
 
@@ -149,7 +154,7 @@ func (a *Attempt) keepPatterns() {
 			steps = append(steps, Step{Shard: shard.ID(s), Stamp: stamp})
 		}
 	}
-	a.sendHolds(steps) // If recovery takes the holds, the Commit is refused.
+	a.sendHolds(steps) // If recovery takes the holds, confirmHolds finds out.
 }
 
 // passTurn makes an attempt that has walked without holds conflict with all others that have.
@@ -159,47 +164,30 @@ func (a *Attempt) passTurn() {
 	}
 }
 
-// requireHolds moves a Commit without ops to the home of the holds. Recovery takes their place in
-// its dedup table before it removes any of them, so the Commit succeeds only if all are still there.
-func (w *walks) requireHolds(commit *Step) {
-	if w.part == 0 {
-		return
-	}
-	commit.Shard = w.turn.shard
-	commit.Home = w.turn.shard
-	commit.Stamp = w.turn.clock
-	commit.Receipts = []Receipt{{ID: w.id, Shard: w.turn.shard, Stamp: w.turn.clock}}
-}
-
-// confirmHolds fails an attempt without writes unless it still has its holds; see requireHolds.
+// confirmHolds fails an attempt unless every shard still has its holds. A hold that has ended never
+// returns, so all of them were in place at the call. The attempt's keys must be locked or validated by then.
 func (a *Attempt) confirmHolds() {
-	w := &a.walks
-	if w.part == 0 || a.err != nil {
+	if a.walks.part == 0 {
 		return
 	}
-	err := send(a.cluster, Step{Kind: Commit, ID: w.id, Shard: w.turn.shard, Home: w.turn.shard, Stamp: w.turn.clock, Owner: a.owner})
-	if errors.Is(err, ErrInDoubt) {
-		err = ErrUnprepared
+	groups := a.shardsByGroup()
+	if a.plan.Faults > 0 { // Each shard's query follows it if it moves.
+		groups = slices.Collect(slices.Chunk(slices.Concat(groups...), 1))
 	}
-	a.fail(err)
+	queries := make([]Query, len(groups))
+	for i, shards := range groups {
+		queries[i] = Query{Kind: ConfirmPatterns, Shards: shards, Ops: a.walks.held, Owner: a.owner, Linearizable: true, Retry: a.plan.Faults > 0}
+	}
+	a.query(queries)
 }
 
 // releasePatterns returns the task that ends the holds of patterns, or nil.
 func (a *Attempt) releasePatterns() func(Cluster) error {
-	if a.walks.part == 0 {
+	id, placed := a.walks.id, a.walks.placed
+	if len(placed) == 0 {
 		return nil
 	}
-	var steps []Step
-	for _, shards := range a.shardsByGroup() {
-		step := Step{Shard: shards[0]}
-		step.cover(shards)
-		steps = append(steps, step)
-	}
-	id, home := a.walks.id, a.walks.turn.shard
-	if a.walks.inDoubt {
-		return func(c Cluster) error { return decide(c, id, home, steps) }
-	}
-	return func(c Cluster) error { return resolve(c, Rollback, id, steps) }
+	return func(c Cluster) error { return resolve(c, Rollback, id, placed) }
 }
 
 // EarlierWrites returns the keys that the earlier bodies of the attempt have written, which no walk shows.

@@ -32,6 +32,7 @@ func (w *world) route(s shard.ID) *group {
 
 func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 	w, answers := p.w, make([]txn.Answer, len(queries))
+	p.serializeWalk(queries)
 	for _, i := range w.rng.Perm(len(queries)) {
 		p.pause()
 		if p.slow && queries[i].Kind == txn.Load {
@@ -79,6 +80,7 @@ func (p *process) Query(queries []txn.Query) ([]txn.Answer, error) {
 		}
 		q.InPlace = queries[i].InPlace && w.chance(50) // the replica may be on the coordinator's node
 		a := r.Publish().Query(&r.rows, &q, r.Clock()+w.rng.Int64N(20))
+		w.noteConfirmation(&q, &a)
 		if answers[i] = txn.ReadAnswer(wire.NewReader(a.Append(nil))); a.Code != 0 {
 			return nil, errUnavailable
 		}

@@ -29,7 +29,8 @@ type operation struct {
 	observed
 	possible           []observed // without a write, at some instant since it began
 	committed, refused bool
-	spanning           bool // its replies are not known before its commit
+	spanning           bool     // its replies are not known before its commit
+	serialized         *outcome // see serializeWalk
 }
 
 // observed is what a client has seen.
@@ -112,6 +113,9 @@ func (w *world) executed(b machine.Batch, reply machine.BatchReply) {
 		w.reached["two-phase commit"]++
 	}
 	replies, writes, ok := w.oracle.run(op, op.skipped, now)
+	if s := op.serialized; s != nil {
+		replies, writes, ok = s.replies, s.writes, s.ok
+	}
 	if op.spanning {
 		op.replies = replies
 	}

@@ -1,7 +1,6 @@
 package txnsim
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -39,12 +38,13 @@ func (w *world) randomWalk(readOnly bool) kv.Command {
 func TestWalks(t *testing.T) {
 	want := []string{
 		"walk committed", "walk confirmed", "pattern held", "pattern held by shard", "pattern moved",
-		"plain write locked", "held key expired", "commit in doubt", "commit without its holds",
+		"plain write locked", "held key expired", "commit in doubt", "holds lost",
 	}
 	explore(t, allSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newWorldAt(t, seed, reached, version.CheckedWalks)
 		w.walks = true
-		w.run()
+		w.faults = pick(w, 0, 2, 10) // A walk takes many messages, and must often get through.
+		w.runWith((*process).client)
 	})
 }
 
@@ -86,45 +86,6 @@ func TestWalksTakeTurnsAtVersion8(t *testing.T) {
 			p.runBodies(&operation{bodies: [][]kv.Command{body}}, txn.Plan{}, nil)
 		})
 	})
-}
-
-// withheldCommit is a txn.Cluster that leaves a Commit in doubt, and keeps it.
-type withheldCommit struct {
-	*process
-	commit txn.Step
-}
-
-func (c *withheldCommit) Send(steps []txn.Step) []error {
-	if steps[0].Kind != txn.Commit {
-		return c.process.Send(steps)
-	}
-	c.commit = steps[0]
-	return []error{txn.ErrInDoubt}
-}
-
-// TestLateCommitNeedsItsHolds delivers a Commit once its attempt has released the holds, and nothing else.
-func TestLateCommitNeedsItsHolds(t *testing.T) {
-	w := newWorldAt(t, 0, map[string]int{}, version.CheckedWalks)
-	w.faults = 0
-	w.spawn(func(p *process) {
-		p.id.Seq++
-		c := &withheldCommit{process: p}
-		a := txn.Begin(c, txn.Owner{Origin: 1}, txn.Plan{IDs: p}, nil)
-		a.Run(nil, func(tx *txn.Tx) (kv.Reply, error) {
-			_ = tx.Hold(kv.DBSetOf(0), "*") // Exec returns its error
-			return tx.Exec(command("SET a 1"))
-		})
-		if err := a.Commit(p.id); !errors.Is(err, txn.ErrInDoubt) {
-			t.Errorf("the commit returns %v", err)
-		}
-		if err := a.Finish()[0](p); err != nil {
-			t.Errorf("the release returns %v", err)
-		}
-		if p.sendStep(&c.commit) == nil {
-			t.Error("HOLD: the late Commit is accepted")
-		}
-	})
-	w.finishProcesses()
 }
 
 // TestDeleteByPatternFinishes deletes keys that keep expiring, while others keep adding more.
@@ -268,26 +229,31 @@ func (g *group) noteWalks(b machine.Batch, reply machine.BatchReply) {
 		reached["pattern held"]++
 	case s.Link == txn.PatternHold && ok && s.Part > 1 && len(s.Ops) > 0:
 		reached["pattern held by shard"]++
-	case s.Kind == txn.Commit && len(s.Receipts) > 0 && reply.Replies[0].Int == int64(txn.Stuck):
-		reached["commit without its holds"]++
-	case s.Kind == txn.Commit && ok && s.ID.Lane.Num == 2:
-		reached["walk confirmed"]++
-	case s.Kind == txn.Commit && ok && g.w.oracle.byID[s.ID].walks() && !g.w.oracle.byID[s.ID].committed:
+	case s.Kind == txn.Commit && ok && g.w.oracle.byID[s.ID].walks():
 		reached["walk committed"]++
-		if g.w.version >= version.CheckedWalks {
-			g.w.checkHolds(s.Owner)
-		}
 	}
 }
 
-// checkHolds follows the Commit of an attempt that has walked. A write could have come before it in
-// a shard without a hold.
-func (w *world) checkHolds(owner txn.Owner) {
-	holds := func(rec *txn.Record) bool { return rec.Link == txn.PatternHold && rec.Owner == owner }
-	for s := range shard.ID(shards) {
-		if g := w.serving(s); g != nil && !slices.ContainsFunc(g.leader.Publish().Transactions().OfShard(s), holds) {
-			w.fail("HOLD", "an attempt has committed without its hold in shard %d", s)
-		}
+// outcome is what oracle.run has returned.
+type outcome struct {
+	replies []byte
+	writes  []kv.Write
+	ok      bool
+}
+
+// serializeWalk runs an operation on the oracle when it begins to confirm its holds. Its keys are
+// locked by then, so the writes can wait for its Commit.
+func (p *process) serializeWalk(queries []txn.Query) {
+	if op := p.w.oracle.byID[p.id]; len(queries) > 0 && queries[0].Kind == txn.ConfirmPatterns {
+		replies, writes, ok := p.w.oracle.run(op, op.skipped, 1)
+		op.serialized = &outcome{replies, writes, ok}
+	}
+}
+
+// noteConfirmation counts the state that an answer has reached.
+func (w *world) noteConfirmation(q *txn.Query, a *txn.Answer) {
+	if q.Kind == txn.ConfirmPatterns && a.Code == 0 {
+		w.reached[map[txn.Verdict]string{txn.OK: "walk confirmed", txn.Conflict: "holds lost"}[a.Verdict]]++
 	}
 }
 

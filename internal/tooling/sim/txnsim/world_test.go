@@ -141,6 +141,7 @@ func (w *world) step() {
 		i := w.rng.IntN(len(w.late))
 		w.late[i]()
 		w.late = slices.Delete(w.late, i, i+1)
+	case n < 97 && w.walks && w.chance(85): // Recovery would abort nearly every walk.
 	case n < 97:
 		if records := pick(w, g.leader, g.follower).Publish().Transactions().All(); len(records) > 0 {
 			w.recover(pick(w, records...))
