@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"shardkv/internal/changes"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 )
@@ -22,6 +23,9 @@ func (m *Machine) mayReplaceExpired(s shard.ID, at int64) bool {
 func (m *Machine) emitEvents(tx Tx, s shard.ID, w *kv.Write, at int64) {
 	if len(w.Events) == 0 || m.onChange == nil {
 		return
+	}
+	if len(w.Events) == kv.MaxEvents { // A full list may have dropped some.
+		m.emit(changes.Record{Kind: changes.Incomplete, Shard: s, DB: w.DB})
 	}
 	withNew, exists := m.wantsNew != nil && m.wantsNew(), false
 	if withNew || m.mayReplaceExpired(s, at) {

@@ -18,6 +18,9 @@ const (
 	Arrived              // the group has begun to serve it
 	Repaired             // shards have changed hands outside a move
 	kinds
+
+	// Incomplete says that the entry at hand lacks records. A Ring takes it for a gap, so it is never stored or sent.
+	Incomplete Kind = 255
 )
 
 // Record is one change.

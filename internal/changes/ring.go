@@ -20,6 +20,8 @@ type Ring struct {
 	limit   int
 	size    int    // of the closed segments
 	pending []byte // records of the entry at hand
+
+	incomplete bool // the entry at hand lacks records
 }
 
 // Window is what a Ring held at one time. It never changes and may be shared, since
@@ -43,16 +45,23 @@ func NewRing(index uint64, limit int) *Ring { return &Ring{window: Window{floor:
 func (r *Ring) SetLimit(limit int) { r.limit = limit }
 
 // Add appends a record to the entry at hand.
-func (r *Ring) Add(rec Record) { r.pending = rec.append(r.pending) }
+func (r *Ring) Add(rec Record) {
+	if rec.Kind == Incomplete {
+		r.incomplete = true
+		return
+	}
+	r.pending = rec.append(r.pending)
+}
 
 // EndEntry files the records that were added under the index of their entry.
 func (r *Ring) EndEntry(index uint64) {
-	if len(r.pending) == 0 {
+	if len(r.pending) == 0 && !r.incomplete {
 		return
 	}
 	open := &r.window.open
-	if need := len(r.pending) + 2*binary.MaxVarintLen64; need > r.limit {
+	if need := len(r.pending) + 2*binary.MaxVarintLen64; need > r.limit || r.incomplete {
 		r.window, r.size = Window{floor: index}, 0
+		r.incomplete = false
 	} else {
 		if need > cap(open.data)-len(open.data) {
 			r.rotate(max(need, r.limit/segments))
