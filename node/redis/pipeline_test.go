@@ -122,6 +122,24 @@ func TestChainInDoubtIsNotRepeated(t *testing.T) {
 	k.replies("OK", "QUEUED", "-TIMEOUT", "-ERR unknown", "-TIMEOUT", "-TRYAGAIN", "OK", "QUEUED", "-TIMEOUT", "PONG", "OK", "QUEUED", "-TRYAGAIN", "3")
 }
 
+// If this fails, a subscriber stays connected and never gets the message of a commit.
+func TestCommitInDoubtDisconnectsItsSubscribers(t *testing.T) {
+	s := serveFaulty(t, faultyBackend{newFake(), func(ctx context.Context, r coordinator.Request, tx coordinator.Tx) (kv.Reply, error) {
+		p, _ := r.Body(ctx, tx)
+		return p, txn.ErrInDoubt
+	}}, nil)
+	for _, channel := range []string{"queued", "scripted", "plain"} {
+		dial(t, s).ask("SUBSCRIBE", channel)
+	}
+	k := dial(t, s)
+	k.pipe("MULTI;INCR a;PUBLISH queued m;EXEC;PUBLISH plain m")
+	k.replies("OK", "QUEUED", "QUEUED", "-TIMEOUT", "-TRYAGAIN")
+	dial(t, s).ask("EVAL", "redis.call('INCR', 'a') redis.call('PUBLISH', 'scripted', 'm')", "0")
+	if got := s.config.Broker.Disconnected(); got != 2 {
+		t.Errorf("%d subscribers were disconnected, want 2", got)
+	}
+}
+
 func TestRefusedChainRunsOneByOne(t *testing.T) {
 	k := dial(t, serveFaulty(t, faultyBackend{newFake(), func(ctx context.Context, r coordinator.Request, tx coordinator.Tx) (kv.Reply, error) {
 		if len(r.Keys) > 1 {

@@ -99,3 +99,6 @@ func (s *Script) parseShebang() error {
 	}
 	return nil
 }
+
+// Source returns the text of the script.
+func (s *Script) Source() string { return s.source }

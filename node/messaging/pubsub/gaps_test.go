@@ -15,6 +15,7 @@ import (
 	"shardkv/internal/tooling/calltest"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
+	"shardkv/node/messaging/gaps"
 	"shardkv/node/messaging/presence"
 	"shardkv/node/peers/peercall"
 )
@@ -322,5 +323,25 @@ func TestWitnessesTellOfAGap(t *testing.T) {
 		w.check()
 		w.wantOpen(false, r)
 		w.wantOpen(true, other)
+	})
+}
+
+// If this fails, a subscriber never hears that a transaction in doubt may have owed it a message.
+func TestLoseDisconnectsOnAllNodes(t *testing.T) {
+	inWorld(t, version.Latest, func(w *world) {
+		here := w.subscribe("a", Channel, "owed", "owed")
+		there := w.subscribe("b", Pattern, "ow*", "owed")
+		bystander := w.listen("b")
+		w.brokers["a"].Lose(gaps.Loss{Channels: []gaps.Channel{{Name: "owed"}}})
+		w.publish("a", time.Second)
+		w.check()
+		if !here.closed() || !there.closed() || bystander.closed() {
+			t.Errorf("closed: here %t, there %t, the bystander %t", here.closed(), there.closed(), bystander.closed())
+		}
+		w.brokers["a"].Lose(gaps.Loss{All: true})
+		w.check()
+		if !bystander.closed() {
+			t.Error("a loss of all channels has spared a subscriber")
+		}
 	})
 }

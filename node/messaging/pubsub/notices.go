@@ -188,6 +188,30 @@ func concernedBy(lost gaps.Loss) func(k Kind, name string) bool {
 	}
 }
 
+// Lose has all nodes disconnect the subscribers of messages that were owed and are never published.
+// It numbers the loss itself.
+func (b *Broker) Lose(lost gaps.Loss) {
+	b.Disconnect(concernedBy(lost))
+	nodes := b.recipients()
+	var witnessed []<-chan struct{}
+	b.mu.Lock()
+	for _, node := range nodes {
+		o := b.outboxOf(node)
+		if lost.All {
+			o.lost = gaps.Loss{Num: b.seq.Add(1), All: true}
+		}
+		for _, c := range lost.Channels {
+			o.lost.Add(c, b.seq.Add(1))
+		}
+		o.setLagging()
+		witnessed = append(witnessed, o.witnessed)
+	}
+	b.mu.Unlock()
+	for _, done := range witnessed {
+		<-done
+	}
+}
+
 // Disconnect closes this node's subscribers of some topics, because they may have missed a message.
 // They get no later one. It does not block, and concerned must not use the broker.
 func (b *Broker) Disconnect(concerned func(k Kind, name string) bool) {

@@ -35,6 +35,8 @@ type chain struct {
 	replies []kv.Reply // of the commands on data, by item
 	ran     int        // items of the last run
 	runs    int
+
+	forwarded bool // another node has run it
 }
 
 func (c *conn) newChain(items ...item) *chain {
@@ -143,6 +145,8 @@ func (ch *chain) answer(err error, start time.Time) {
 			it.call.finishReplay()
 		}
 		publish(c.config.Broker, ch.items[:ch.ran])
+	} else if errors.Is(err, txn.ErrInDoubt) {
+		ch.loseMessages()
 	}
 	took := time.Since(start)
 	for i, it := range ch.items[:ch.ran] {

@@ -21,6 +21,7 @@ var errNoScript = errors.New("NOSCRIPT No matching script. Please use EVAL.")
 type evalCall struct {
 	name       string // the digest of a script, or the name of a function
 	code       func(context.Context, script.Input) (kv.Reply, error)
+	source     string // of the script, or of the function's library
 	flags      script.Flags
 	keys, args [][]byte
 	readOnly   bool
@@ -42,7 +43,7 @@ func parseEval(ctx context.Context, config *Config, cmd *command.Command, args [
 	if s == nil {
 		return nil, errNoScript
 	}
-	e := &evalCall{name: s.SHA, code: s.Run, flags: s.Flags, keys: keys}
+	e := &evalCall{name: s.SHA, code: s.Run, source: s.Source(), flags: s.Flags, keys: keys}
 	return e, e.bind(config, cmd, args)
 }
 

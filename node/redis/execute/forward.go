@@ -61,6 +61,7 @@ func (c *conn) routingKeys(items []item) []kv.Key {
 
 // forward has the leader of the chain's anchor or keys run it, and fills in its outcomes.
 func (ch *chain) forward(ctx context.Context) error {
+	ch.forwarded = true
 	c, keys := ch.conn, ch.request().Keys
 	body := ch.encodeRequest(c.client.User(), c.client.DB(), c.config.Tracking.Active()) // now, since the sending may outlast the items
 	send := c.session.open().Forward

@@ -61,7 +61,7 @@ func parseFCall(set *function.Set, config *Config, cmd *command.Command, args []
 	if err != nil {
 		return nil, err
 	}
-	e := &evalCall{name: f.Name, flags: f.Flags, keys: keys, code: func(ctx context.Context, input script.Input) (kv.Reply, error) {
+	e := &evalCall{name: f.Name, source: f.Library.Source, flags: f.Flags, keys: keys, code: func(ctx context.Context, input script.Input) (kv.Reply, error) {
 		return f.Library.Call(ctx, config.Scripts, f.Name, input)
 	}}
 	return e, e.bind(config, cmd, args)

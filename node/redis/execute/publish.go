@@ -3,10 +3,12 @@ package execute
 import (
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/resp"
+	"shardkv/node/messaging/gaps"
 	"shardkv/node/messaging/pubsub"
 	"shardkv/node/redis/reply"
 )
@@ -55,6 +57,41 @@ func publish(broker *pubsub.Broker, items []item) {
 	if len(batch) > 0 {
 		send()
 	}
+}
+
+// loseMessages follows a commit in doubt. If it has committed, its messages are owed, and not even
+// a repetition with ONCE sends them. So their subscribers are disconnected.
+func (ch *chain) loseMessages() {
+	var lost gaps.Loss
+	add := func(messages []pubsub.Message) {
+		for _, m := range messages {
+			lost.Add(gaps.Channel{Name: string(m.Channel), Sharded: m.Kind == pubsub.ShardChannel}, 1)
+		}
+	}
+	for _, it := range ch.items[:ch.ran] {
+		if it.onData() || it.call.tx == nil { // A plain PUBLISH is told that it has not run.
+			continue
+		}
+		if e := it.script(); e != nil && ch.forwarded && e.mayPublish() { // Only the other node knew the channels.
+			lost = gaps.Loss{Num: 1, All: true}
+		}
+		add(it.call.messages)
+		for _, queued := range it.call.tx.queue {
+			add(queued.messages)
+		}
+	}
+	if lost.Num != 0 {
+		ch.conn.config.Broker.Lose(lost)
+	}
+}
+
+var publishWord = regexp.MustCompile(`(?i)publish`)
+
+// mayPublish also looks at the arguments, since Redisson passes the name of the command as one.
+func (e *evalCall) mayPublish() bool {
+	return publishWord.MatchString(e.source) || slices.ContainsFunc(e.args, func(arg []byte) bool {
+		return len(arg) <= len("spublish") && publishWord.Match(arg)
+	})
 }
 
 type channelName struct {
