@@ -61,7 +61,7 @@ func (c *command) restoreBackup(ctx context.Context, cmd *ucli.Command) error {
 		evictions := watchEvictions(ctx, cmd)
 		s, err := archive.Restore(call, o, from, keys.Exclude...)
 		if err == nil {
-			for _, line := range evictions() {
+			for _, line := range evictions().warnings {
 				o.Warn(line)
 			}
 		}
@@ -200,7 +200,7 @@ func (c *command) restoreKeys(ctx context.Context, cmd *ucli.Command, from archi
 	}
 	c.warn(backupWarnings(s))
 	if !match.DryRun {
-		c.warn(evictions())
+		c.warn(evictions().warnings)
 	}
 	result := keysResult{s, counts, match.DryRun}
 	if raw {

@@ -20,8 +20,8 @@ func listCaches(ctx context.Context, cmd *ucli.Command) (caches []adminapi.Cache
 	return caches, err
 }
 
-// watchEvictions precedes an import or a restore. Its result warns of the caches that have lost keys since.
-func watchEvictions(ctx context.Context, cmd *ucli.Command) (warnings func() []string) {
+// watchEvictions precedes an import or a restore. Its result tells of the caches that have lost keys since.
+func watchEvictions(ctx context.Context, cmd *ucli.Command) func() evictions {
 	return watchCaches(func() ([]adminapi.Cache, error) { return listCaches(ctx, cmd) })
 }
 
@@ -30,24 +30,41 @@ const measuringTime = 3 * time.Second
 
 const evictionsUnknown = "cannot tell whether a cache has evicted keys meanwhile: see `shardkv cache list`"
 
-func watchCaches(list func() ([]adminapi.Cache, error)) (warnings func() []string) {
+// evictions is what the caches have done during a copy.
+type evictions struct {
+	warnings []string
+	caches   []adminapi.Cache // that have evicted keys, are about to, or cannot tell
+}
+
+// spare fails if a cache may have evicted keys without an expiry. lasting has the databases that have got some.
+func (e evictions) spare(lasting map[int]bool) error {
+	for _, c := range e.caches {
+		if lasting[c.DB] && !c.Volatile {
+			return fmt.Errorf("the cache in database %d may have lost imported keys that have no expiry: run `shardkv cache unset %[1]d` or enlarge it, "+
+				"and import again with --replace; or add --force to accept evictions", c.DB)
+		}
+	}
+	return nil
+}
+
+func watchCaches(list func() ([]adminapi.Cache, error)) func() evictions {
 	before, firstErr := list()
 	incomplete := func(c adminapi.Cache) bool { return c.Incomplete }
 	evicted := map[int]int64{}
 	for _, c := range before {
 		evicted[c.DB] = c.Evicted
 	}
-	return func() (lines []string) {
+	return func() (e evictions) {
 		after, err := list()
 		for start := time.Now(); slices.ContainsFunc(after, incomplete) && time.Since(start) < measuringTime; {
 			time.Sleep(measuringTime / 30)
 			after, err = list()
 		}
 		if err == nil && len(after) == 0 {
-			return nil
+			return e
 		}
-		if firstErr != nil || err != nil || slices.ContainsFunc(slices.Concat(before, after), incomplete) {
-			return []string{evictionsUnknown}
+		if all := slices.Concat(before, after); firstErr != nil || err != nil || slices.ContainsFunc(all, incomplete) {
+			return evictions{warnings: []string{evictionsUnknown}, caches: all}
 		}
 		for _, c := range after {
 			what := "is above its size, so keys will be evicted"
@@ -56,8 +73,9 @@ func watchCaches(list func() ([]adminapi.Cache, error)) (warnings func() []strin
 			} else if c.Used <= c.Size {
 				continue
 			}
-			lines = append(lines, fmt.Sprintf("the cache in database %d %s: to keep all that is copied into it, enlarge it with `shardkv cache resize %[1]d` and copy again", c.DB, what))
+			e.caches = append(e.caches, c)
+			e.warnings = append(e.warnings, fmt.Sprintf("the cache in database %d %s: to keep all that is copied into it, enlarge it with `shardkv cache resize %[1]d` and copy again", c.DB, what))
 		}
-		return lines
+		return e
 	}
 }

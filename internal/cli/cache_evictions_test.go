@@ -31,9 +31,9 @@ func testWatchCaches(t *testing.T) {
 		"second incomplete": {whole, partial, evictionsUnknown},
 	} {
 		next := tc.before
-		warnings := watchCaches(func() ([]adminapi.Cache, error) { return next.caches, next.err })
+		evictions := watchCaches(func() ([]adminapi.Cache, error) { return next.caches, next.err })
 		next = tc.after
-		if got := strings.Join(warnings(), "; "); got != tc.want {
+		if got := strings.Join(evictions().warnings, "; "); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}

@@ -45,6 +45,7 @@ func (c *command) importRedis() *ucli.Command {
 			&ucli.IntFlag{Name: "db", Value: -1, DefaultText: "all", Usage: "read only database `N` of a file"},
 			&ucli.BoolFlag{Name: "follow", Usage: "copy into empty databases, then copy changes and deletions until Ctrl-C"},
 			&ucli.BoolFlag{Name: "replace", Usage: "accept databases with keys: those of the same name are replaced, the others stay"},
+			&ucli.BoolFlag{Name: "force", Usage: "succeed although a cache has evicted imported keys that have no expiry"},
 			&ucli.BoolFlag{Name: "check", Usage: "write nothing and name the keys that differ; exit status 1 if any does"},
 			instanceRoleFlag()),
 		Before: arity(1, -1),
@@ -194,10 +195,18 @@ func (r *copyRun) importAll() error {
 	r.StateFile = r.stateFile("import")
 	evictions := watchEvictions(r.ctx, r.cmd)
 	result, err := run(r.ctx, r.Options)
-	if err == nil {
-		result.Warnings = append(result.Warnings, evictions()...)
+	if err != nil {
+		return r.interrupted(err, "the import is incomplete: run it again")
 	}
-	return r.finish(result, r.interrupted(err, "the import is incomplete: run it again"))
+	return r.finishImport(result, evictions())
+}
+
+func (r *copyRun) finishImport(result rediscopy.Result, e evictions) error {
+	result.Warnings = append(result.Warnings, e.warnings...)
+	if err := r.finish(result, nil); err != nil || r.cmd.Bool("force") {
+		return err
+	}
+	return e.spare(result.Lasting)
 }
 
 func (r *copyRun) export() error {
@@ -235,10 +244,10 @@ func (r *copyRun) follow() error {
 			fmt.Fprintln(r.c.stderr, line)
 		},
 	})
-	if err == nil {
-		result.Warnings = append(result.Warnings, evictions()...)
+	if err != nil {
+		return err
 	}
-	return r.finish(result, err)
+	return r.finishImport(result, evictions())
 }
 
 // stateFile is named after the cluster, the source and the filter.

@@ -30,6 +30,7 @@ type key struct {
 	err        error    // the outcome of the last attempt
 	bitmap     bool     // The source is a Kvrocks, which answers GET for it, but not STRLEN.
 	partial    bool     // the destination may hold a part of it
+	expires    bool     // it was written with an expiry
 	slot       uint16   // in a window
 	written    *tally   // while it is copied in pages
 	stored     *rdb.Key // if the source is a file

@@ -32,6 +32,7 @@ func (c copier) copyCollection(ctx context.Context, k *key) error {
 	k.written = &tally{expiring: map[int64]int64{}}
 	defer func() { k.written = nil }()
 	at, err := c.writeElements(ctx, k)
+	k.expires = at != 0
 	if k.partial && (err == nil || changed(err)) {
 		evicted, err := c.wasEvicted(ctx, k)
 		if err != nil {

@@ -24,8 +24,21 @@ type Result struct {
 	Deleted  int64    `json:"deleted,omitempty"` // from the destination, by Follow or a resumed Import
 	Warnings []string `json:"warnings,omitempty"`
 
+	Lasting map[int]bool `json:"-"` // the databases that have got a key without an expiry
+
 	Libraries        int `json:"libraries,omitempty"` // of functions, that the destination now has too
 	SkippedLibraries int `json:"skipped_libraries,omitempty"`
+}
+
+func (r *Result) countCopied(db int, k *key) {
+	r.Copied++
+	if k.expires {
+		return
+	}
+	if r.Lasting == nil {
+		r.Lasting = map[int]bool{}
+	}
+	r.Lasting[db] = true
 }
 
 // Import copies every key and library of Redis. Skipped keys are not an error. With an error, the

@@ -212,7 +212,7 @@ func (s *session) copy(ctx context.Context, c copier, differing []*key) error {
 		var reason error
 		switch {
 		case k.err == nil:
-			s.result.Copied++
+			s.result.countCopied(c.db, k)
 		case k.partial, !final(k.err) && !changed(k.err):
 			return k.err
 		case changed(k.err):

@@ -83,6 +83,7 @@ func (c copier) copySmall(ctx context.Context, keys []*key) (rest []*key) {
 			rest = append(rest, s.key)
 		} else {
 			s.err = nil
+			s.expires = s.expireAt != 0
 			copies = append(copies, s)
 		}
 	}

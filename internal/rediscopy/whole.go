@@ -44,6 +44,7 @@ func (c copier) writeWhole(ctx context.Context, keys []*key, values []value) (re
 	var written []*key
 	for i, k := range keys {
 		k.err = values[i].err
+		k.expires = values[i].expireAt != 0
 		if k.err == nil {
 			writes, written = append(writes, values[i].write(k)), append(written, k)
 		} else if k.kind != "string" && k.err != errGone {

@@ -105,7 +105,7 @@ func (w *window) count(keys []*key) {
 	for _, k := range keys {
 		switch {
 		case k.err == nil:
-			r.Copied++
+			r.countCopied(w.db, k)
 		case k.partial:
 			r.Skipped++
 			w.link.Report(Problem{w.db, k.name, reasonPartial})

@@ -169,7 +169,7 @@ func TestCacheTooSmallForACopy(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "dump.rdb")
 	must(t, os.WriteFile(file, append(dump, "\xff\x00\x00\x00\x00\x00\x00\x00\x00"...), 0o600))
 	n := emptyNode(t, 16, 1)
-	for _, args := range [][]string{{"backup", "restore", dir}, {"backup", "restore", dir, "--match", "*"}, {"import", file}} {
+	for _, args := range [][]string{{"backup", "restore", dir}, {"backup", "restore", dir, "--match", "*"}, {"import", file, "--force"}} {
 		for _, size := range []int64{64 << 10, 64 << 20} {
 			must(t, setCache(t, n, 0, size).FlushDB(t.Context()).Err())
 			_, stderr, status := n.CLI(cliBound, args...)
@@ -178,6 +178,18 @@ func TestCacheTooSmallForACopy(t *testing.T) {
 			}
 		}
 	}
+
+	// Without --force, an import fails if it may have lost keys without an expiry.
+	must(t, setCache(t, n, 0, 64<<20).FlushDB(t.Context()).Err())
+	expectCLI(t, n, 0, "5,000 copied", "import", file)
+	must(t, setCache(t, n, 0, 64<<10).FlushDB(t.Context()).Err())
+	refusedWith(t, n, "may have lost imported keys", "import", file)
+	dump = []byte("REDIS0009")
+	for i := range 5000 {
+		dump = fmt.Appendf(dump, "\xfc\x00\x00\x00\x00\x00\x03\x00\x00\x00\x04%04d\x3c%060d", i, i) // expires in 2074
+	}
+	must(t, os.WriteFile(file, append(dump, "\xff\x00\x00\x00\x00\x00\x00\x00\x00"...), 0o600))
+	expectCLI(t, n, 0, "evicted", "import", file, "--replace")
 }
 
 func TestCacheResize(t *testing.T) {
