@@ -141,13 +141,14 @@ func (c cluster) Self() api.Node {
 func (c cluster) Status(ctx context.Context) api.Status {
 	var lastBackup string
 	var caches []adminapi.Cache
-	var warnings, cacheWarnings []string
+	var problems, warnings, cacheWarnings []string
 	var asking sync.WaitGroup
-	asking.Go(func() { lastBackup, warnings = c.n.backups.Report(ctx) })
+	asking.Go(func() { lastBackup, problems, warnings = c.n.backups.Report(ctx) })
 	asking.Go(func() { caches, cacheWarnings = c.n.caches.Report(ctx) })
 	s := c.Service.Status(ctx)
 	asking.Wait()
 	s.LastBackup = lastBackup
+	s.Problems = append(s.Problems, problems...)
 	s.Standby = c.n.backups.Standby()
 	if s.Standby != nil && s.Standby.Problem != "" {
 		s.Problems = append(s.Problems, "the standby cannot go on: "+s.Standby.Problem)

@@ -147,6 +147,9 @@ type MarkerRequest struct {
 	Op     MarkerOp `json:"op"`
 	Backup string   `json:"backup"`
 	Files  int      `json:"files"`
+
+	// Exclude has the patterns of the keys that clients may write meanwhile. It needs TakesExclude.
+	Exclude []string `json:"exclude,omitempty"`
 }
 
 // A marker's key is MarkerPrefix and the id of the backup.
@@ -170,6 +173,8 @@ type Marker struct {
 	TakesFieldTimes    bool `json:"takes_field_times,omitempty"`
 	TakesHighDatabases bool `json:"takes_high_databases,omitempty"`
 	TakesEarlierExpiry bool `json:"takes_earlier_expiry,omitempty"`
+
+	TakesExclude bool `json:"takes_exclude,omitempty"` // since cluster version 9
 
 	// Unfinished is another backup whose marker the node knows of. Only GetMarker tells it.
 	Unfinished string `json:"unfinished,omitempty"`

@@ -23,7 +23,7 @@ const (
 var errOtherKeys = errors.New("the cluster is not empty: it holds keys that this restore has not written")
 
 var errOtherFunctions = errors.New("the cluster has libraries of functions, which would mix with those of the backup; " +
-	"keep clients away, then run FUNCTION FLUSH, or keep the libraries and restore only the keys with --match '*'")
+	"run FUNCTION FLUSH, or keep the libraries and restore only the keys with --match '*'")
 
 // Restore verifies a backup or a point, and loads it into a cluster that is empty, or holds
 // nothing but an interrupted restore of the same. Keys that match a pattern of exclude are
@@ -46,6 +46,9 @@ func Restore(ctx context.Context, o Options, from Source, exclude ...string) (Su
 	r.target, err = r.marker(ctx, backup.GetMarker, 0)
 	if err != nil {
 		return Summary{}, err
+	}
+	if r.target.TakesExclude {
+		r.exclude = exclude
 	}
 	first, err := r.prepare(ctx)
 	if err != nil {
@@ -73,8 +76,9 @@ func excluding(patterns []string) func(db uint8, key []byte) bool {
 
 type restore struct {
 	*merged
-	listed []Point
-	target backup.Marker // as it was before this run
+	listed  []Point
+	target  backup.Marker // as it was before this run
+	exclude []string      // for the nodes, which refuse clients' writes to all other keys
 }
 
 // prepare checks the cluster, and returns the first file to load.
@@ -83,6 +87,10 @@ func (r restore) prepare(ctx context.Context) (from int, err error) {
 	if !marker.Exists {
 		return 0, r.advise(r.begin(ctx), marker)
 	}
+	// This tells the nodes again, so that no write follows the comparison.
+	if _, err := r.marker(ctx, backup.CreateMarker, 0); err != nil {
+		return 0, err
+	}
 	err = r.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
 		from, err = r.resume(ctx, cut, min(marker.Files, len(r.files)))
 		return err
@@ -90,16 +98,20 @@ func (r restore) prepare(ctx context.Context) (from int, err error) {
 	return from, err
 }
 
-// begin marks an empty cluster. The second count notices a restore of another backup
-// that has begun at the same time.
+// begin marks an empty cluster. The second count notices what was written before the nodes refused
+// writes, and a restore of another backup that has begun at the same time.
 func (r restore) begin(ctx context.Context) error {
 	if err := r.requireAtMost(ctx, 0); err != nil {
 		return err
 	}
-	if _, err := r.marker(ctx, backup.CreateMarker, 0); err != nil {
-		return err
+	_, err := r.marker(ctx, backup.CreateMarker, 0)
+	if err == nil {
+		err = r.requireAtMost(ctx, 1)
 	}
-	return r.requireAtMost(ctx, 1)
+	if err != nil { // Nothing is restored yet, so clients may write again. If this fails, status tells of the marker.
+		_, _ = r.marker(ctx, backup.DeleteMarker, 0)
+	}
+	return err
 }
 
 // advise says what to do about a cluster that is not empty.
@@ -165,7 +177,7 @@ func (r restore) nameKey(ctx context.Context, cut backup.Cut, c *comparison, m m
 			why = "differs from the backup"
 		}
 		return fmt.Errorf("the cluster is not empty: the key %.100q in database %d %s, so a client has written since the restore began; "+
-			"keep clients away, then delete that key, or all keys with FLUSHALL", rec.Key, kv.DBNumber(rec.DB), why)
+			"delete all keys with FLUSHALL, and restore again", rec.Key, kv.DBNumber(rec.DB), why)
 	})
 }
 
@@ -305,7 +317,7 @@ func (r restore) checkpoint(ctx context.Context, files int) error {
 }
 
 func (r restore) marker(ctx context.Context, op backup.MarkerOp, files int) (m backup.Marker, err error) {
-	req := backup.MarkerRequest{Op: op, Backup: r.ID, Files: files}
+	req := backup.MarkerRequest{Op: op, Backup: r.ID, Files: files, Exclude: r.exclude}
 	err = r.retry(ctx, loadTimeout, backup.PathMarker, req, &m)
 	return m, err
 }

@@ -79,28 +79,32 @@ func TestBackupInterrupted(t *testing.T) {
 	wantBackup(t, dst, 1, "not empty", "restore", dir)
 	repliesTo(t, dst, "SELECT 9", "DEL other")
 	killAt(dst, backup.PathLoad, "restore")
-	if n := repliesTo(t, dst, "LLEN list", "SET other key")[0].(int64); n == 0 || n >= 40 {
+	// Clients can write only while the marker is away.
+	marker := repliesTo(t, dst, "SELECT 15", "KEYS *")[1].([]any)[0].(string)
+	tamper := func(files int, line string) {
+		repliesTo(t, dst, "SELECT 15", "DEL "+marker, "SELECT 0", line, "SELECT 15", fmt.Sprint("SET ", marker, " ", files))
+	}
+	if n := repliesTo(t, dst, "LLEN list")[0].(int64); n == 0 || n >= 40 {
 		t.Fatalf("the interrupted restore has %d of 40 elements", n)
 	}
+	tamper(0, "SET other key")
 	wantBackup(t, dst, 1, "not empty", "restore", dir)
-	repliesTo(t, dst, "DEL other")
+	tamper(0, "DEL other")
 	wantBackup(t, dst, 0, "keys: 42,", "restore", dir)
 	wantSameReplies(t, src, dst, append(reads, "SELECT 15", "DBSIZE")...)
 
 	// The marker is ahead of the data if restored keys are deleted.
 	repliesTo(t, dst, "FLUSHALL")
 	killAt(dst, backup.PathLoad, "restore")
-	marker := repliesTo(t, dst, "DEL list", "SELECT 15", "KEYS *")[2].([]any)[0]
-	repliesTo(t, dst, "SELECT 15", fmt.Sprintf("SET %s 2", marker))
+	tamper(2, "DEL list")
 	wantBackup(t, dst, 0, "keys: 42,", "restore", dir)
 	wantSameReplies(t, src, dst, reads...)
 
 	// A value that a client has changed is named, and restored once it is deleted.
-	repliesTo(t, dst, "SELECT 15", fmt.Sprintf("SET %s 3", marker))
 	for key, change := range map[string]string{"7": "SET 7 w KEEPTTL", "8": "PERSIST 8", "list": "LSET list 39 w"} {
-		repliesTo(t, dst, change)
+		tamper(3, change)
 		wantBackup(t, dst, 1, fmt.Sprintf("%q in database 0 differs", key), "restore", dir)
-		repliesTo(t, dst, "DEL "+key)
+		tamper(3, "DEL "+key)
 	}
 	wantBackup(t, dst, 0, "keys: 42,", "restore", dir)
 	wantSameReplies(t, src, dst, reads...)

@@ -23,7 +23,7 @@ const (
 	markerTimeout   = time.Second // status may not hang on a group that is down
 )
 
-// history is what a node has heard of backups and restores. It is advisory and not
+// history is what a node has heard of backups and restores. It is not
 // replicated: the node that coordinates tells the others, and each keeps it in a file.
 type history struct {
 	LastBackup int64  `json:"last_backup"` // the instant of the newest whole backup, ms
@@ -31,6 +31,10 @@ type history struct {
 	Restored   string `json:"-"`           // only in news: the backup whose marker is gone
 
 	Points schedule `json:"points,omitzero"` // since cluster version 5
+
+	// Since cluster version 9: the restore bars clients' writes, except to keys that match these patterns.
+	Guarded  bool   `json:"guarded,omitempty"`
+	Excluded string `json:"excluded,omitempty"`
 
 	// Only in news, since cluster version 8: the cluster was demoted, or promoted.
 	Closed bool `json:"-"`
@@ -72,6 +76,7 @@ func (s *Service) loadHistory() {
 	if data, err := os.ReadFile(s.cfg.HistoryFile); err == nil && json.Unmarshal(data, &s.history.known) != nil {
 		s.history.known = history{}
 	}
+	s.setGuard()
 }
 
 func (s *Service) known() history {
@@ -88,7 +93,8 @@ func (s *Service) learn(news history) {
 	defer s.history.mu.Unlock()
 	old := s.history.known
 	if s.history.known.merge(news); old != s.history.known {
-		data, _ := json.Marshal(s.history.known) // it has only numbers and strings
+		s.setGuard()
+		data, _ := json.Marshal(s.history.known) // it has only plain values
 		if err := durable.WriteFile(s.cfg.HistoryFile, data); err != nil {
 			s.cfg.Log.Warn("the backup history was not saved", "err", err)
 		}
@@ -102,18 +108,25 @@ func (h *history) merge(news history) {
 	}
 	if news.Restore != "" {
 		h.Restore = news.Restore
+		h.Guarded = news.Guarded
+		h.Excluded = news.Excluded
 	}
 	if news.Restored == h.Restore {
 		h.Restore = ""
+		h.Guarded = false
+		h.Excluded = ""
 	}
 }
 
 // announce records news here and on the nodes that answer.
-func (s *Service) announce(ctx context.Context, news history) {
+func (s *Service) announce(ctx context.Context, news history) { s.tell(ctx, s.others(), news) }
+
+// tell records news here and on some nodes, and returns those that have confirmed it.
+func (s *Service) tell(ctx context.Context, nodes []string, news history) map[string]peercall.None {
 	s.learn(news)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
-	historyCall.AskAll(ctx, s.calls, s.others(), news)
+	return historyCall.AskAll(ctx, s.calls, nodes, news)
 }
 
 func (s *Service) others() (nodes []string) {
@@ -125,15 +138,28 @@ func (s *Service) others() (nodes []string) {
 	return nodes
 }
 
-// catchUp learns of the backups that were saved while this node was away.
-func (s *Service) catchUp(ctx context.Context) {
+func (s *Service) answering() []string {
+	nodes := s.cfg.Peers.Table().Nodes
+	return slices.DeleteFunc(s.others(), func(node string) bool { return !nodes[node].Answers })
+}
+
+// catchUp learns of the backups and the restore that this node has missed. It says whether it could.
+func (s *Service) catchUp(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	nodes := s.cfg.Peers.Table().Nodes
-	answering := slices.DeleteFunc(s.others(), func(node string) bool { return !nodes[node].Answers })
-	for _, known := range knownCall.AskAll(ctx, s.calls, answering, peercall.None{}) {
+	answers := knownCall.AskAll(ctx, s.calls, s.answering(), peercall.None{})
+	whole := len(answers) > 0
+	for _, known := range answers {
+		if known.Restore != "" && s.known().Restore == "" {
+			m, err := s.marker(ctx, backup.MarkerRequest{Op: backup.GetMarker, Backup: known.Restore})
+			whole = whole && err == nil
+			if m.Exists { // The other node may have missed the end.
+				s.learn(known)
+			}
+		}
 		s.learn(history{LastBackup: known.LastBackup, Points: known.Points})
 	}
+	return whole
 }
 
 func (s *Service) serveHistory(_ context.Context, _ string, news history) (peercall.None, error) {
@@ -142,27 +168,36 @@ func (s *Service) serveHistory(_ context.Context, _ string, news history) (peerc
 }
 
 // unfinishedRestore returns the id of a backup, or "". Its marker decides, since FLUSHALL removes it too.
+// A restore whose marker cannot be read counts as unfinished.
 func (s *Service) unfinishedRestore(ctx context.Context) string {
-	id := s.known().Restore
-	if id == "" {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
-	defer cancel()
-	if m, err := s.marker(ctx, backup.MarkerRequest{Op: backup.GetMarker, Backup: id}); err == nil && !m.Exists {
-		s.learn(history{Restored: id})
-		return ""
-	}
+	id, _ := s.checkRestore(ctx)
 	return id
 }
 
-// Report returns the time of the newest whole backup in RFC 3339, or "". It warns of an
-// unfinished restore, and of restore points that have stopped coming.
-func (s *Service) Report(ctx context.Context) (lastBackup string, warnings []string) {
+// checkRestore is unfinishedRestore with the error of reading the marker.
+func (s *Service) checkRestore(ctx context.Context) (string, error) {
+	id := s.known().Restore
+	if id == "" {
+		return "", nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, markerTimeout)
+	defer cancel()
+	m, err := s.marker(ctx, backup.MarkerRequest{Op: backup.GetMarker, Backup: id})
+	if err == nil && !m.Exists {
+		s.learn(history{Restored: id})
+		return "", nil
+	}
+	return id, err
+}
+
+// Report returns the time of the newest whole backup in RFC 3339, or "". An unfinished restore
+// is a problem, and restore points that have stopped coming are a warning.
+func (s *Service) Report(ctx context.Context) (lastBackup string, problems, warnings []string) {
 	var asking sync.WaitGroup
 	asking.Go(func() { s.catchUp(ctx) })
 	if id := s.unfinishedRestore(ctx); id != "" {
-		warnings = append(warnings, fmt.Sprintf("the restore of backup %.40q is unfinished, so keys are missing: if `shardkv backup restore` is not running, run it again", id))
+		problems = append(problems, fmt.Sprintf("the restore of backup %.40q is unfinished, so keys are missing: "+
+			"if `shardkv backup restore` is not running, run it again, or give it up with FLUSHALL", id))
 	}
 	asking.Wait()
 	known, now := s.known(), s.cfg.Wall()
@@ -173,7 +208,7 @@ func (s *Service) Report(ctx context.Context) (lastBackup string, warnings []str
 	if known.LastBackup > 0 {
 		lastBackup = time.UnixMilli(known.LastBackup).UTC().Format(time.RFC3339)
 	}
-	return lastBackup, warnings
+	return lastBackup, problems, warnings
 }
 
 var standbyPointDesc = prometheus.NewDesc("shardkv_standby_point_timestamp_seconds",

@@ -9,6 +9,7 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
+	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/router"
 	"shardkv/node/router/coordinator"
@@ -102,8 +103,8 @@ func (s *Service) inRuns(ctx context.Context, records []byte, fn func([]backup.R
 // Marker changes the marker of a restore, and returns it as it is then.
 func (s *Service) Marker(ctx context.Context, req backup.MarkerRequest) (backup.Marker, error) {
 	m, err := s.marker(ctx, req)
-	if m.Exists && (req.Op != backup.UpdateMarker || s.known().Restore != req.Backup) {
-		s.announce(ctx, history{Restore: req.Backup})
+	if m.Exists && req.Op != backup.GetMarker {
+		err = s.announceRestore(ctx, req) // An update reaches the nodes that have come back.
 	}
 	if err == nil && req.Op == backup.DeleteMarker {
 		s.announce(ctx, history{Restored: req.Backup})
@@ -134,6 +135,7 @@ func (s *Service) marker(ctx context.Context, req backup.MarkerRequest) (backup.
 	return backup.Marker{
 		Exists: err == nil && n >= 0, Files: n, TakesEarlierExpiry: true,
 		TakesFunctions: true, TakesFieldTimes: true, TakesHighDatabases: true,
+		TakesExclude: s.cfg.Net.Version() >= version.GuardedRestores,
 	}, nil
 }
 

@@ -1,7 +1,7 @@
 // Package backups is a node's part in backups and restores. Any node coordinates a cut
 // and relays its pages; the leaders of the groups hold the pins, or for a lasting cut all
 // replicas. Package backup has the protocol.
-// Only pins, which expire, and an advisory history outlast a request.
+// Only pins, which expire, and a history outlast a request.
 package backups
 
 import (
@@ -77,6 +77,7 @@ type Service struct {
 	history historyFile
 
 	roleNews atomic.Pointer[roleNews]
+	guard    atomic.Pointer[guard] // nil unless a restore bars writes
 }
 
 // New returns the service and has it answer the other nodes.

@@ -23,6 +23,8 @@ var (
 	errHTTP   = errors.New("ERR this port speaks the Redis protocol, not HTTP")
 )
 
+var errRestoring = errors.New("LOADING a backup is being restored, so writes are refused: see shardkv status")
+
 // maxWord bounds the words of a command that are no data, such as a script. Messages have their own limit.
 const maxWord = 4 << 20
 
@@ -80,7 +82,7 @@ func (g gate) find(args [][]byte, inMulti bool) (cmd *command.Command, err error
 	} else if !fits {
 		return target, errors.New("ERR wrong number of arguments for '" + target.FullName + "' command")
 	}
-	return target, cmp.Or(g.available(cmd), g.available(target), g.checkSubscribed(target))
+	return target, cmp.Or(g.available(cmd), g.available(target), g.checkSubscribed(target), g.checkLibrariesOpen(target))
 }
 
 // crossProtocol says that a browser was made to speak to this port.
@@ -121,7 +123,29 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 		}
 	}
 	user := g.client.User()
-	return data, cmp.Or(user.Check(data), user.CheckSortPatterns(data))
+	if err := cmp.Or(user.Check(data), user.CheckSortPatterns(data)); err != nil {
+		return data, err
+	}
+	return data, g.checkKeysOpen(data)
+}
+
+// checkKeysOpen refuses a write that a restore would overwrite, or mix with the backup.
+func (g gate) checkKeysOpen(data kv.Command) error {
+	if restoring := g.config.Restoring; restoring != nil && data.IsWrite() && restoring(data) {
+		return errRestoring
+	}
+	return nil
+}
+
+// checkLibrariesOpen is checkKeysOpen for the libraries. Flushes pass, since they give a restore up.
+func (g gate) checkLibrariesOpen(cmd *command.Command) error {
+	switch cmd.FullName {
+	case "function|load", "function|delete", "function|restore":
+		if restoring := g.config.Restoring; restoring != nil && restoring(kv.Command{}) {
+			return errRestoring
+		}
+	}
+	return nil
 }
 
 // parseInTx is parse for a command of a transaction or a script.

@@ -68,7 +68,7 @@ func (c *conn) discard([][]byte) kv.Reply {
 func (m *multi) refuse(reason error) {
 	switch {
 	case !m.open:
-	case isMoved(reason): // node-redis 4 sees only the error of EXEC.
+	case isMoved(reason), reason == errRestoring: // node-redis 4 sees only the error of EXEC.
 		m.abort = reason
 	case !errors.Is(reason, errNotJoined):
 		m.abort = errExecAbort
@@ -143,7 +143,7 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 	defer m.end()
 	tx, err := newTransaction(g, m.queue)
 	switch {
-	case errors.Is(err, errNotJoined):
+	case errors.Is(err, errNotJoined), err == errRestoring:
 		return nil, cmp.Or(m.abort, err)
 	case err != nil:
 		return nil, fmt.Errorf("%s%w", textAbortBecause, err)

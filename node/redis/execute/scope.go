@@ -124,7 +124,7 @@ func (s *scope) call(cmd *command.Command, args [][]byte) kv.Reply {
 			s.touches = append(s.touches, data)
 		}
 		return s.exec(data)
-	case isLimit(err):
+	case isLimit(err), err == errRestoring:
 		return s.fail(err)
 	}
 	return s.refuse(err)

@@ -1,0 +1,91 @@
+package backups
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"shardkv/internal/backup"
+	"shardkv/internal/base/glob"
+	"shardkv/internal/base/wake"
+	"shardkv/internal/kv"
+	"shardkv/internal/version"
+	"shardkv/node/api"
+)
+
+const (
+	// A node that starts asks the others about a restore so often, until one answers.
+	startTries = 600
+	startPause = 100 * time.Millisecond
+
+	patternSeparator = "\x00" // A command line cannot contain it.
+)
+
+// guard keeps clients' writes out of an unfinished restore. The nodes are told when it begins.
+// Only the marker says that it has ended, so a node that misses that news opens all the same.
+type guard struct {
+	restored glob.Filter
+	failedAt atomic.Pointer[time.Time] // the last read of the marker that got no answer
+}
+
+// setGuard follows a change of the history. historyFile.mu is held.
+func (s *Service) setGuard() {
+	known := s.history.known
+	if !known.Guarded {
+		s.guard.Store(nil)
+		return
+	}
+	g := new(guard)
+	if known.Excluded != "" {
+		g.restored.Exclude = strings.Split(known.Excluded, patternSeparator)
+	}
+	s.guard.Store(g)
+}
+
+// Restoring says whether an unfinished restore bars a client's write. The zero command stands for
+// a change of the libraries.
+func (s *Service) Restoring(cmd kv.Command) bool {
+	g := s.guard.Load()
+	if g == nil || len(cmd.Args) > 0 && !slices.ContainsFunc(cmd.AllKeys(), g.covers) {
+		return false
+	}
+	if failed := g.failedAt.Load(); failed != nil && time.Since(*failed) < markerTimeout {
+		return true // A pipeline waits once, and not for each of its writes.
+	}
+	id, err := s.checkRestore(context.Background())
+	if err != nil {
+		g.failedAt.Store(new(time.Now()))
+	}
+	return id != ""
+}
+
+// covers leaves out the marker, so that a client can give up the restore by deleting it.
+func (g *guard) covers(key kv.Key) bool {
+	name := []byte(key.Name)
+	return !backup.IsMarker(key.DB, name) && g.restored.Keeps(name)
+}
+
+// announceRestore fails unless all nodes that are up have heard of the restore.
+func (s *Service) announceRestore(ctx context.Context, req backup.MarkerRequest) error {
+	news := history{Restore: req.Backup}
+	if s.cfg.Net.Version() >= version.GuardedRestores {
+		news.Guarded = true
+		news.Excluded = strings.Join(req.Exclude, patternSeparator)
+	}
+	nodes := s.answering()
+	if told := s.tell(ctx, nodes, news); news.Guarded && len(told) < len(nodes) {
+		return api.Unavailable("a node has not confirmed that it refuses writes during the restore: see `shardkv status`")
+	}
+	return nil
+}
+
+// CatchUp learns of a restore that has begun while this node was away.
+func (s *Service) CatchUp(ctx context.Context) {
+	for range startTries {
+		if s.catchUp(ctx) || !wake.Sleep(ctx, startPause) {
+			return
+		}
+	}
+}
