@@ -81,13 +81,18 @@ func (l Latest) Merge(other Latest) Latest {
 	return l
 }
 
+// ordinaryStop is the longest stop, in ms, that always counts in full.
+const ordinaryStop = 24 * 60 * 60 * 1000
+
 // Resume returns the log time at which a cluster goes on after a stop, given its clocks.
 //
 // The clocks may have been set forward again meanwhile, which looks like a long stop. Keeping
-// the offset would then expire keys early, by years perhaps. So it is kept only if that
-// gives the result nearer to the last log time.
+// the offset would then expire keys early, by years perhaps. But giving it up makes all keys
+// live longer. So it is kept after an ordinary stop, and after a longer one if that gives the
+// result nearer to the last log time.
 func (l Latest) Resume(wall int64) int64 {
-	if l.Time > wall+l.Offset.Millis/2 {
+	stop := l.Offset.ToLog(wall) - l.Time
+	if stop <= max(ordinaryStop, l.Offset.Millis/2) {
 		wall = l.Offset.ToLog(wall)
 	}
 	return max(wall, l.Time)
