@@ -26,7 +26,8 @@ func (s sample) after(d time.Duration) sample {
 }
 
 // compare takes the samples of those that answered, out of so many other nodes.
-func (s *Steady) compare(samples []sample, asked int) {
+// Without a quorum of the cluster, those may all be a minority that is cut off.
+func (s *Steady) compare(samples []sample, asked int, quorum bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.catchUp()
@@ -41,17 +42,26 @@ func (s *Steady) compare(samples []sample, asked int) {
 	agreed, ok := agreedTime(own, samples, walls, asked)
 	wall, wallsAgree := majority(walls, asked)
 	wallsAgree = wallsAgree && s.latest.Time != 0 // Below cluster version 9, samples lack the wall clock.
-	s.outvoted = wallsAgree && !near(wall, own.wall)
-	if !ok {
-		return
-	}
-	if wallsAgree {
+	// A node that starts cannot wait for a quorum, since its offset must fit the time that it takes.
+	if ok && wallsAgree && (quorum || !own.confirmed) {
 		s.latest.Offset = s.latest.Offset.Corrected(max(agreed, s.latest.Time), wall)
 	}
 	// A confirmed clock moves only to its own wall clock, so a wrong time cannot spread to it.
-	if !own.confirmed || near(agreed, own.wall+s.latest.Offset.Millis) {
+	if ok && (!own.confirmed || near(agreed, own.wall+s.latest.Offset.Millis)) {
 		s.base += agreed - own.steady
 		s.confirmed = true
+	}
+	if wallsAgree && quorum {
+		s.followIfShared(wall)
+	}
+}
+
+// followIfShared follows a lasting jump if it has led to the time of most wall clocks. s.mu is held.
+func (s *Steady) followIfShared(mostWalls int64) {
+	r := s.update()
+	s.outvoted = !near(mostWalls, r.wall)
+	if !s.outvoted && r.jumpAge >= followAfter {
+		s.base += r.target - r.steady
 	}
 }
 

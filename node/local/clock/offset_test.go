@@ -13,8 +13,9 @@ const year = 365 * day
 
 // cluster is some hosts, and the log of a group that the first one leads.
 type cluster struct {
-	hosts []*host
-	log   logtime.Latest
+	hosts  []*host
+	log    logtime.Latest
+	cutOff bool // the hosts are no quorum
 }
 
 // boot starts all hosts anew, with clocks that are off by so much.
@@ -46,7 +47,7 @@ func (c *cluster) run(d time.Duration) {
 					samples = append(samples, other.use(latest).sample())
 				}
 			}
-			h.compare(samples, len(samples))
+			h.compare(samples, len(samples), !c.cutOff)
 		}
 		c.log = c.log.Merge(logtime.Latest{Time: c.hosts[0].Now(), Offset: c.hosts[0].Offset()})
 	}
@@ -80,6 +81,23 @@ func TestCorrections(t *testing.T) {
 			<-time.After(time.Hour) // A later stop counts.
 			c.boot(all(0)...)
 			c.want(t, day, day)
+		},
+		"ahead, and stopped after the correction": func(t *testing.T, c *cluster, all func(time.Duration) []time.Duration) {
+			const wrong = 2 * time.Hour
+			c.boot(all(wrong)...)
+			c.shift(all(0)...)
+			for _, stop := range []time.Duration{time.Minute, 90 * time.Minute, wrong, 23 * time.Hour} {
+				<-time.After(stop)
+				c.boot(all(0)...)
+				c.want(t, wrong, wrong)
+			}
+		},
+		"set ahead for good": func(t *testing.T, c *cluster, all func(time.Duration) []time.Duration) {
+			c.shift(all(day)...)
+			c.run(followAfter - time.Minute)
+			c.want(t, 0, 0)
+			c.run(time.Minute)
+			c.want(t, day, 0)
 		},
 		"ahead at each boot": func(t *testing.T, c *cluster, all func(time.Duration) []time.Duration) {
 			for range 2 {
@@ -129,6 +147,34 @@ func TestOneWrongClockChangesNothing(t *testing.T) {
 			c.boot(wrong, 0, 0)
 			c.run(2 * followAfter)
 			c.want(t, 0, 0)
+		})
+	}
+}
+
+func TestTieFollowsNoJump(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := new(cluster)
+		c.boot(0, 0, 0, 0, 0)
+		c.shift(2*time.Hour, 2*time.Hour)
+		c.run(2 * followAfter)
+		c.hosts = c.hosts[:4]
+		c.run(2 * followAfter)
+		c.want(t, 0, 0)
+	})
+}
+
+func TestCutOffHostsWaitForAQuorum(t *testing.T) {
+	for _, jump := range []struct{ by, ahead, offset time.Duration }{{by: day, ahead: day}, {by: -day, offset: day}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := new(cluster)
+			c.boot(0, 0)
+			c.cutOff = true
+			c.shift(jump.by, jump.by)
+			c.run(2 * followAfter)
+			c.want(t, 0, 0)
+			c.cutOff = false
+			c.run(2 * time.Second)
+			c.want(t, jump.ahead, jump.offset)
 		})
 	}
 }

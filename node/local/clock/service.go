@@ -13,6 +13,7 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
 	"shardkv/membership"
+	"shardkv/node/local/reach"
 	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
 )
@@ -132,7 +133,7 @@ func (s *Service) Sync(ctx context.Context) {
 	if !slices.ContainsFunc(samples, func(other sample) bool { return other.confirmed }) && s.awaitLogs(ctx) {
 		samples, asked = s.askOthers(ctx)
 	}
-	s.compare(samples, asked)
+	s.compare(samples, asked, reach.Quorum(s.Peers.Table()))
 }
 
 // awaitLogs waits briefly until the replicas have applied their logs, and says whether it had to.
@@ -169,14 +170,18 @@ func (s *Service) compareIf(ctx context.Context, needed func(reading) bool) {
 	}
 	defer s.comparing.Release(1)
 	if needed(s.read()) {
-		s.compare(s.askOthers(ctx))
+		quorum := reach.Quorum(s.Peers.Table()) // One that returns later was not asked.
+		samples, asked := s.askOthers(ctx)
+		s.compare(samples, asked, quorum)
 	}
 }
 
 // others returns the ids of up to maxAsked other live nodes.
 func (s *Service) others() (nodes []string) {
+	table := s.Peers.Table()
 	for _, m := range s.Gossip.Members() {
-		if m.Alive && m.Node != s.Self {
+		// After a partition, nodes may count for a quorum before gossip calls them alive.
+		if (m.Alive || table.Nodes[m.Node].Answers) && m.Node != s.Self {
 			nodes = append(nodes, m.Node)
 		}
 	}

@@ -64,6 +64,9 @@ func (s *Steady) Warnings(name string) []string {
 	if r.outvoted {
 		return []string{text + " because most other clocks disagree: correct it"}
 	}
+	if r.jumpAge >= followAfter {
+		return []string{text + " until most clocks of the cluster agree with it: if the clock is wrong, correct it"}
+	}
 	return []string{fmt.Sprintf("%s for another %v: if the clock is wrong, correct it before then", text, (followAfter - r.jumpAge).Round(time.Second))}
 }
 

@@ -3,7 +3,7 @@
 //
 // Each node keeps a steady clock, which its leaders stamp and its voters compare. It equals the
 // wall clock plus the cluster's offset until the wall clock jumps. Then it advances by the monotonic
-// clock until the jump ends, has lasted ten minutes, or has become part of the offset.
+// clock until the jump ends, has become part of the offset, or has lasted ten minutes on most hosts.
 //
 // Only the groups' logs store anything. A node that starts takes the time from those that run,
 // and a whole cluster that starts believes its wall clocks unless its logs are ahead of them.
@@ -35,7 +35,7 @@ type Steady struct {
 	lag       int64     // see noteLag
 	inUse     bool      // before the cluster serves, every jump is followed
 	confirmed bool      // the cluster has agreed with it
-	outvoted  bool      // most hosts' wall clocks differ from this one, so its jump is never followed
+	outvoted  bool      // most hosts' wall clocks differed from this one when they last agreed
 	latest    logtime.Latest
 }
 
@@ -111,7 +111,8 @@ func (s *Steady) update() reading {
 		s.jump, s.jumped = jump, now
 	}
 	age := now.Sub(s.jumped)
-	if s.inUse && !near(jump, 0) && (age < followAfter || s.outvoted) {
+	// From cluster version 9 on, the nodes know each other's wall clocks, and only compare follows a jump.
+	if s.inUse && !near(jump, 0) && (age < followAfter || s.latest.Time != 0) {
 		r.jumpAge = age
 		return r
 	}

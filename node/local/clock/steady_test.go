@@ -94,7 +94,7 @@ func TestComparison(t *testing.T) {
 					now := time.Now().Add(offset).UnixMilli()
 					samples = append(samples, sample{time: now, wall: now, confirmed: i < len(c.running)})
 				}
-				h.compare(samples, len(samples))
+				h.compare(samples, len(samples), true)
 				h.wantOff(t, c.want)
 			})
 		})
