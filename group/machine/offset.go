@@ -22,7 +22,7 @@ func (m *Machine) setOffset(tx Tx, to logtime.Offset) migrate.Outcome {
 		return migrate.Already
 	}
 	if to.Num != m.offset.Num {
-		m.forgetPoints()
+		m.markStale()
 	}
 	m.offset = to
 	m.view = nil
@@ -30,12 +30,12 @@ func (m *Machine) setOffset(tx Tx, to logtime.Offset) migrate.Outcome {
 	return migrate.Done
 }
 
-// forgetPoints makes a standby load a full point. It has converted the primary's expiry
+// markStale makes a standby load a full point. It has converted the primary's expiry
 // times by a wrong clock, and may have deleted keys early.
-func (m *Machine) forgetPoints() {
+func (m *Machine) markStale() {
 	for s := range shard.ID(len(m.state.Shards)) {
 		if role := m.role(s); role.Role == standby.Standby && m.state.Shards[s].Status.Serves() {
-			m.setRole(s, standby.State{Role: standby.Standby, Term: role.Term}.Recovered())
+			m.setRole(s, role.MarkStale())
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/standby"
+	"shardkv/internal/version"
 )
 
 // These are part of the log's format.
@@ -34,7 +35,7 @@ func (m *Machine) closed(s shard.ID) bool { return m.role(s).Closed() }
 // changeRole executes the command of a standby.Change.
 func (m *Machine) changeRole(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 	change, ok := standby.ReadChange(c)
-	if !ok {
+	if !ok || change.Next.Stale && m.version < version.ClockOffset {
 		return kv.ErrorReply(kv.TextSyntax)
 	}
 	if m.role(s).Term != change.Term {

@@ -49,7 +49,15 @@ func (all Shards) Term() (term uint64) {
 	return term
 }
 
-// Oldest returns the point after which the shards need all others. It is zero if they need a full one.
+// Base returns the point after which the shards need all others. It is zero if they need a full one.
+func (all Shards) Base() Point {
+	if slices.ContainsFunc(all, func(s State) bool { return s.Stale }) {
+		return Point{}
+	}
+	return all.Oldest()
+}
+
+// Oldest returns the last point that all shards have applied whole, or zero.
 func (all Shards) Oldest() Point {
 	oldest := all[0].Point
 	for _, s := range all {
@@ -149,6 +157,7 @@ func (all Shards) Advance(run Run, steps int) Shards {
 		s.Run = run
 		s.Steps = steps
 		s.Point = from
+		s.Stale = s.Stale && !run.Reload
 	})
 }
 

@@ -48,6 +48,9 @@ type State struct {
 	// Run is under way, and Steps of it are done. A Demoted shard has its final point as the Target.
 	Run   Run `json:"run,omitzero"`
 	Steps int `json:"steps,omitzero"`
+	// Stale says that the shard has applied its points by a wrong clock, and needs a reload.
+	// It exists from cluster version 9 on.
+	Stale bool `json:"stale,omitzero"`
 }
 
 // Closed says whether the shard refuses clients.
@@ -76,10 +79,31 @@ func (s State) Recovered() State {
 	return s
 }
 
+// MarkStale returns the state after the cluster's clocks were corrected. It ends the present run,
+// and keeps the record of what the shard holds.
+func (s State) MarkStale() State {
+	s.Stale = true
+	s.Steps = 0
+	return s.Recovered()
+}
+
+// The flags of an encoded State.
+const (
+	flagReload = 1 << iota
+	flagStale
+)
+
 // Append appends the encoding of s.
 func (s State) Append(b []byte) []byte {
 	b = wire.AppendUvarints(b, uint64(s.Role), s.Term, uint64(s.Run.First), uint64(s.Steps))
-	return wire.AppendBool(s.Run.Target.append(s.Point.append(b)), s.Run.Reload)
+	var flags uint64
+	if s.Run.Reload {
+		flags |= flagReload
+	}
+	if s.Stale {
+		flags |= flagStale
+	}
+	return wire.AppendUvarints(s.Run.Target.append(s.Point.append(b)), flags)
 }
 
 // ReadState reads what Append wrote.
@@ -90,7 +114,9 @@ func ReadState(r *wire.Reader) (s State) {
 	s.Steps = r.Int(math.MaxInt)
 	s.Point = readPoint(r)
 	s.Run.Target = readPoint(r)
-	s.Run.Reload = r.Bool()
+	flags := r.Int(flagReload | flagStale)
+	s.Run.Reload = flags&flagReload != 0
+	s.Stale = flags&flagStale != 0
 	return s
 }
 

@@ -19,7 +19,7 @@ func (s *site) catchUp(ctx context.Context, h head) (current bool, err error) {
 	if err := s.checkFits(h); err != nil {
 		return false, err
 	}
-	from, newest := s.Shards.Oldest(), h.newest.point()
+	from, newest := s.Shards.Base(), h.newest.point()
 	if s.Shards.Whole() && from.Number == newest.number {
 		return true, nil
 	}
@@ -31,15 +31,15 @@ func (s *site) catchUp(ctx context.Context, h head) (current bool, err error) {
 		}
 		damage = cmp.Or(s.applyUndamaged(ctx, chain), err)
 	}
-	reached := s.Shards.Oldest().Number
+	reached := s.Shards.Base().Number
 	if from.Number == 0 || isDamage(damage) && reached == from.Number && newest.base > reached {
 		if damage != nil {
 			s.Warn(fmt.Sprintf("%v, so the standby is reloaded from a later full point", damage))
 		}
 		damage = s.reload(ctx, newest)
 	}
-	if s.Shards.Oldest().Number > from.Number {
-		return s.Shards.Oldest().Number == newest.number, nil
+	if s.Shards.Base().Number > from.Number {
+		return s.Shards.Base().Number == newest.number, nil
 	}
 	return false, cmp.Or(damage, s.divergedError()) // Without an error, the caller would repeat this for ever.
 }
