@@ -136,6 +136,7 @@ func (c testCache) write(w cacheWriter, bytes int64) {
 		})
 	}
 	writers.Wait()
+	c.DBSize(c.t.Context()) // A pipeline is answered before all its groups have stored it. A walk waits for them, and figures do not.
 }
 
 // wantBoundedDuring watches the cache's use while work runs.
