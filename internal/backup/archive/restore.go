@@ -37,15 +37,15 @@ func Restore(ctx context.Context, o Options, from Source, exclude ...string) (Su
 	if err := m.checkSettingsAllowed(ctx); err != nil {
 		return Summary{}, err
 	}
-	if !from.Settings || m.settings() == nil { // Otherwise the caches are about to change.
-		if err := m.checkCaches(nil); err != nil {
-			return Summary{}, err
-		}
-	}
 	r := restore{merged: m, listed: points}
 	r.target, err = r.marker(ctx, backup.GetMarker, 0)
 	if err != nil {
 		return Summary{}, err
+	}
+	if !from.Settings || m.settings() == nil { // Otherwise the caches are about to change.
+		if err := m.checkCaches(nil); err != nil {
+			return Summary{}, err
+		}
 	}
 	if r.target.TakesExclude {
 		r.exclude = exclude
