@@ -240,7 +240,10 @@ func TestReadyNodesSearchSeldom(t *testing.T) {
 			c.Close()
 		}
 	}()
-	l := open(t, conf(t, 1, dead.Addr().String()))
+	seed := conf(t, 2) // Without any seed that is up, a node searches often.
+	open(t, seed)
+	l := open(t, conf(t, 1, dead.Addr().String(), seed.Bind))
+	until(t, "they meet", sees(l, "n1", "n2"))
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(8 * rejoinApart); time.Now().Before(end); <-tick.C {

@@ -20,6 +20,7 @@ const (
 	evictingSize = 512 << 10
 	// A list is too long to be deleted in the entry that evicts it.
 	evictingListLen = 20
+	firstPipelines  = 24 // fill three quarters of the cache
 )
 
 // startEvicting fills a cache beside the checked keys, and keeps it turning over until the run stops.
@@ -28,8 +29,12 @@ func (r *run) startEvicting() {
 		r.t.Fatal(stderr)
 	}
 	r.evicting = true
+	next := 0
+	for range firstPipelines { // A pipeline waits for each fault, so a short run might never fill the cache.
+		next = pushAndRead(r.t, r.w.members[0], next)
+	}
 	r.tasks.Go(func() {
-		for next := 0; wait(r.ctx, 100*time.Millisecond); {
+		for wait(r.ctx, 100*time.Millisecond) {
 			if m := r.w.members[rand.IntN(len(r.w.members))]; m.usable() {
 				next = pushAndRead(r.t, m, next)
 			}
