@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/history"
+	"shardkv/internal/version"
 )
 
 // pass lets the time of the bubble pass.
@@ -66,6 +67,7 @@ func testConfig(id string, s Streams) Config {
 		Voters:      func() []raft.ServerID { return nil },
 		Admit:       func(any) bool { return true },
 		History:     func() history.History { return history.History{} },
+		Version:     func() version.Cluster { return version.Latest },
 		WaitDurable: func(uint64) error { return nil },
 	}
 }
