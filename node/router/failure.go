@@ -13,9 +13,9 @@ func failsPipeline(code kv.ErrorCode) bool {
 }
 
 // noteWrite records the outcome of a write. A lack of space stops fewer commands than the other
-// failures, so it replaces none of them.
+// failures, so it replaces none of them. A refusal for an earlier failure is no new one.
 func (c *Conn) noteWrite(err error) {
-	if err == nil {
+	if err == nil || err == errPipeline {
 		return
 	}
 	code := kv.ErrorOf(err).Code

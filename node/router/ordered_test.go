@@ -9,6 +9,7 @@ import (
 	"shardkv/group"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/node/router/coordinator"
 )
 
 var inOrder = Options{Ordered: true}
@@ -66,6 +67,10 @@ func TestOnlyWritesThatFreeSpaceFollowOOM(t *testing.T) {
 			return fate{}
 		}
 		expect(t, doWith(t, c, inOrder, "SET "+full+" new", "SET "+roomy+" new", "GETDEL "+roomy), "-OOM", "-OOM", "old")
+		if _, err := c.Run(t.Context(), coordinator.Request{}, false); err != errPipeline {
+			t.Errorf("a transaction got %v", err)
+		}
+		expect(t, doWith(t, c, inOrder, "GETDEL "+roomy), "nil")
 	})
 }
 
