@@ -77,7 +77,7 @@ func verify(ctx context.Context, configs *Configs, registry *RegistryCache, lead
 		return err
 	}
 	forgotten := newest.Num < own.Num || newest.Num == own.Num && !bytes.Equal(newest.Append(nil), own.Append(nil))
-	if forgotten && !takenAbove(configs.calls.Table(), newest.Num) {
+	if forgotten && own.Num > 0 && !takenAbove(configs.calls.Table(), newest.Num) {
 		configs.log.Warn("the ctrler has forgotten a config, which is dropped", "config", own.Num)
 		if err := configs.Rewind(0); err != nil {
 			return err
