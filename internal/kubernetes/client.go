@@ -81,7 +81,7 @@ func (a answer) lacks(name string) bool {
 }
 
 func (a answer) unexpected() error {
-	return fmt.Errorf("Kubernetes answers %d: %.300q", a.status, cmp.Or(a.Message, http.StatusText(a.status)))
+	return fmt.Errorf("the Kubernetes API answers %d: %.300q", a.status, cmp.Or(a.Message, http.StatusText(a.status)))
 }
 
 // do sends a request. A refusal of the token is an error, and every other status is an answer.
