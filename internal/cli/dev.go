@@ -36,7 +36,8 @@ func (c *command) dev() *ucli.Command {
 				level = new(slog.Level)
 				*level = slog.LevelWarn // what a person at a terminal needs to see
 			}
-			log, err := c.logger(cmd, *level)
+			c.queueOutput(cmd)
+			log, err := newLogger(cmd, c.stderr, *level)
 			if err != nil {
 				return err
 			}

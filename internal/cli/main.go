@@ -59,6 +59,7 @@ func (c *command) main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	defer c.flushOutput()
 	app := c.app()
 	args, err := arrange(app, args)
 	if err == nil {

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
@@ -40,6 +39,7 @@ func (c *command) serve() *ucli.Command {
 			if err != nil {
 				return err
 			}
+			c.queueOutput(cmd)
 			for {
 				if err := c.serveFile(ctx, cmd, cmd.String("config"), level); err != errNewAddress {
 					return err
@@ -66,7 +66,7 @@ func (c *command) serveFile(ctx context.Context, cmd *ucli.Command, file string,
 		return err
 	}
 	reload.Level.Set(cfg.LogLevel)
-	log, err := c.logger(cmd, reload.Level)
+	log, err := newLogger(cmd, c.stderr, reload.Level)
 	if err != nil {
 		return err
 	}
@@ -117,37 +117,6 @@ func hangups() <-chan os.Signal {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGHUP)
 	return signals
-}
-
-func logFlags() []ucli.Flag {
-	return []ucli.Flag{
-		&ucli.StringFlag{Name: "log-level", Usage: "log from `LEVEL` on: debug, info, warn or error"},
-		&ucli.StringFlag{Name: "log-format", Usage: "log as `FORMAT`: text or json", Value: "text"},
-	}
-}
-
-// levelFlag returns what --log-level says, nil if it is not given.
-func levelFlag(cmd *ucli.Command) (*slog.Level, error) {
-	if !cmd.IsSet("log-level") {
-		return nil, nil
-	}
-	level, err := config.ParseLogLevel(cmd.String("log-level"))
-	if err != nil {
-		return nil, usagef("--log-level: %v", err)
-	}
-	return &level, nil
-}
-
-func (c *command) logger(cmd *ucli.Command, level slog.Leveler) (*slog.Logger, error) {
-	o := &slog.HandlerOptions{Level: level}
-	switch f := cmd.String("log-format"); strings.ToLower(f) {
-	case "text":
-		return slog.New(slog.NewTextHandler(c.stderr, o)), nil
-	case "json":
-		return slog.New(slog.NewJSONHandler(c.stderr, o)), nil
-	default:
-		return nil, usagef("--log-format %s: want text or json", clip(f))
-	}
 }
 
 // closing runs until ctx ends and then gives it a bounded time to close. What

@@ -9,6 +9,7 @@ import (
 
 	"shardkv/ctrler"
 	"shardkv/group"
+	"shardkv/internal/base/logqueue"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 )
@@ -60,6 +61,9 @@ func New() *Set {
 	s.Registry.MustRegister(s.propose, s.store, s.apply, s.probe, s.checkpoint, s.spill, s.pause, s.entries, s.installed, s.pulled, s.again, s.refused,
 		s.passes, s.partial, s.read, s.differences, s.scrubs, s.retried, s.moved, s.pulling, s.learned, s.rate,
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	s.Registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Namespace: namespace, Name: "log_lines_dropped_total", Help: "Lines of the process's log that were lost, because its output was full or closed.",
+	}, func() float64 { return float64(logqueue.Dropped.Load()) }))
 	s.Keyspace.register(s.Registry)
 	return s
 }
