@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -72,4 +73,41 @@ func TestPubSubRefusals(t *testing.T) {
 	for _, line := range []string{"SUBSCRIBE c", "PUBLISH c m", "PUBSUB CHANNELS", "SCRIPT FLUSH", "ACL DELUSER u"} {
 		expectPart(t, unjoined.ask(strings.Fields(line)...), "TRYAGAIN this node has not joined")
 	}
+}
+
+// If this fails, a client that asks for too much loses its connection and all that it had.
+func TestTooMuchToKeepIsRefused(t *testing.T) {
+	for _, command := range []string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "WATCH", "CLIENT TRACKING ON BCAST PREFIX"} {
+		t.Run(command, func(t *testing.T) {
+			s, _ := serveTracking(t, func(c *Config) { withWaiters(c); c.Budget = budgetOf(512 << 10) })
+			c, other := dial(t, s), dial(t, s)
+			c.ask("HELLO", "3")
+			c.ask("SUBSCRIBE", "first")
+			var answer string
+			for i := 0; i < 1000 && !strings.HasPrefix(answer, "-OOM"); i++ {
+				answer = c.ask(append(strings.Fields(command), fmt.Sprintf("%01000d", i))...)
+			}
+			expectPart(t, answer, "-OOM this node has no memory for more")
+			expectPart(t, other.ask("SUBSCRIBE", "small"), "subscribe")
+
+			dial(t, s).ask("PUBLISH", "first", "x")
+			message := ">3\r\n$7\r\nmessage\r\n$5\r\nfirst\r\n$1\r\nx\r\n"
+			expectPart(t, c.read(len(message)), message)
+			c.Close()
+			eventually(t, "the memory is given back", func() bool { return s.pool.Used() == 0 })
+		})
+	}
+}
+
+func TestRefusedSubscribeHasNoEffect(t *testing.T) {
+	s := serve(t, newFake(), func(c *Config) { withWaiters(c); c.Budget = budgetOf(1 << 20) })
+	c := dial(t, s)
+	c.ask("SUBSCRIBE", "first")
+	many := []string{"SUBSCRIBE"}
+	for i := range 20_000 {
+		many = append(many, fmt.Sprint(i))
+	}
+	expectPart(t, c.ask(many...), "-OOM")
+	expectPart(t, dial(t, s).ask("CLIENT", "LIST", "TYPE", "pubsub"), "sub=1 psub=0")
+	expectPart(t, c.ask("PING"), "pong")
 }

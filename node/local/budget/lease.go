@@ -148,6 +148,30 @@ func (l *Lease) TryKeep(n, kept int64) bool {
 	return false
 }
 
+// Keep takes n bytes that a client asks the node to hold from now on, such as subscriptions, or
+// refuses them. It neither waits nor overdraws, and leaves room for messages and replies.
+func (l *Lease) Keep(n int64) error {
+	if l.withinAllowance(n) {
+		return nil
+	}
+	p := l.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	used, limit := p.shared(), p.limit/4*3
+	if l == p.overdrawn {
+		used = p.used
+	}
+	if l.Held()+n <= smallLease {
+		limit = p.smallLimit()
+	}
+	if used+n > limit {
+		p.refusals++
+		return Refusal(fmt.Sprintf("OOM this node has no memory for more subscriptions, watches or prefixes and did not execute the request: end some, or raise memory.%s", p.name))
+	}
+	p.add(l, n)
+	return nil
+}
+
 // Charge counts n bytes that are in use already. If they fill the pool, the clients that
 // hold most are evicted, perhaps this one.
 func (l *Lease) Charge(n int64) {

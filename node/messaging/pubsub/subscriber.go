@@ -25,6 +25,8 @@ const (
 
 // Conn is the connection of a Subscriber. No method may block.
 type Conn interface {
+	// Keep takes memory that Charge gives back, or refuses it.
+	Keep(bytes int64) error
 	// Charge accounts for memory that has grown by so many bytes, or shrunk.
 	Charge(bytes int64)
 	// Backlog returns the bytes that were written and wait for the client.
@@ -74,7 +76,18 @@ func (b *Broker) NewSubscriber(conn Conn) *Subscriber {
 	}
 }
 
-// Subscribe adds a subscription, unless it exists. Every message that is published after
+// Reserve takes the memory for all of these subscriptions, or for none. Subscribe must follow for each.
+func (s *Subscriber) Reserve(k Kind, names []string) error {
+	var bytes int64
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if !s.names[k][name] {
+			bytes += int64(len(name) + subscriptionOverhead)
+		}
+	}
+	return s.conn.Keep(bytes)
+}
+
+// Subscribe adds a reserved subscription, unless it exists. Every message that is published after
 // it returns will be sent here. It may wait a second for a node that does not answer.
 func (s *Subscriber) Subscribe(k Kind, name string) {
 	if !s.names[k][name] {
@@ -82,7 +95,6 @@ func (s *Subscriber) Subscribe(k Kind, name string) {
 		s.names[k][name] = true
 		s.namesMu.Unlock()
 		s.counts[k].Add(1)
-		s.conn.Charge(int64(len(name) + subscriptionOverhead))
 		s.broker.subscribe(k, name, s)
 	}
 }

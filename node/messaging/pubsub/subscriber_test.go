@@ -9,10 +9,11 @@ import (
 
 type conn struct{ held, backlog, cuts, interrupts atomic.Int64 }
 
-func (c *conn) Charge(n int64) { c.held.Add(n) }
-func (c *conn) Backlog() int64 { return c.backlog.Load() }
-func (c *conn) CutOff()        { c.cuts.Add(1) }
-func (c *conn) Interrupt()     { c.interrupts.Add(1) }
+func (c *conn) Keep(n int64) error { c.Charge(n); return nil }
+func (c *conn) Charge(n int64)     { c.held.Add(n) }
+func (c *conn) Backlog() int64     { return c.backlog.Load() }
+func (c *conn) CutOff()            { c.cuts.Add(1) }
+func (c *conn) Interrupt()         { c.interrupts.Add(1) }
 
 func sized(bytes int) Message { return Message{Channel: []byte("news"), Payload: make([]byte, bytes)} }
 
@@ -24,6 +25,9 @@ func drain(s *Subscriber) (messages int) {
 func TestSlowSubscriberIsCutOffWithoutAGap(t *testing.T) {
 	b, c := NewLocal(), new(conn)
 	s := b.NewSubscriber(c)
+	if err := s.Reserve(Pattern, []string{"n*", "n*"}); err != nil {
+		t.Fatal(err)
+	}
 	s.Subscribe(Pattern, "n*")
 	c.backlog.Store(hardLimit / 2)
 	for range 20 {

@@ -120,6 +120,9 @@ func (a *Account) endBatch() {
 	}
 }
 
+// Keep takes bytes that are held from now on, or returns a budget.Refusal.
+func (a *Account) Keep(n int64) error { return a.buffers.Keep(n) }
+
 // Charge accounts for bytes that are held from now on and cannot wait.
 func (a *Account) Charge(n int64) { a.buffers.Charge(n) }
 

@@ -16,6 +16,9 @@ const (
 // Wake implements tracking.Conn.
 func (p *pushes) Wake() { p.others.Go(p.deliver) }
 
+// Keep implements tracking.Conn and pubsub.Conn.
+func (p *pushes) Keep(bytes int64) error { return p.client.IO.Account.Keep(bytes) }
+
 // Charge implements tracking.Conn and pubsub.Conn.
 func (p *pushes) Charge(bytes int64) { p.client.IO.Account.Change(bytes) }
 

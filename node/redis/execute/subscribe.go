@@ -195,6 +195,9 @@ func subscribe(k pubsub.Kind) handler {
 			return reply.Errorf("ERR a connection may subscribe to %d %ss: unsubscribe from some", kind.number, kind.noun)
 		}
 		s, names := c.pushes.start(), stringsOf(args[1:])
+		if err := s.Reserve(k, names); err != nil {
+			return reply.Error(err)
+		}
 		last := c.pushes.confirmEach(k, "subscribe", names, func(name string) { s.Subscribe(k, name) })
 		if n := c.config.Notifications; n != nil {
 			n.Subscribed(c.session.ctx, k, names)

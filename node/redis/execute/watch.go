@@ -65,8 +65,11 @@ func (w *watches) admit(db uint8, names [][]byte) (keys []kv.Key, err error) {
 				w.excess = true
 				return nil, fmt.Errorf("ERR a connection watches at most %d keys, of %d bytes each and %d together", txn.MaxKeys, kv.MaxKey, maxWatchedBytes)
 			}
+			if err := w.account.Keep(size + watchMemory); err != nil {
+				w.excess = true
+				return nil, err
+			}
 			w.active[key], w.bytes = false, w.bytes+size
-			w.account.Charge(size + watchMemory)
 		}
 		if !active && !seen[key] {
 			keys, seen[key] = append(keys, key), true

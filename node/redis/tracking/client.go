@@ -18,6 +18,8 @@ const (
 type Conn interface {
 	// Wake asks for a Drain.
 	Wake()
+	// Keep takes memory that Charge gives back, or refuses it.
+	Keep(bytes int64) error
 	// Charge accounts for memory that has grown by so many bytes, or shrunk.
 	Charge(bytes int64)
 	// CanRead says whether the user may see a key.
@@ -77,6 +79,9 @@ func (c *Client) Start(o Options) error {
 	if err != nil {
 		return err
 	}
+	if err := c.conn.Keep(options.bytes()); err != nil {
+		return err
+	}
 	c.table.change(func() {
 		c.setOptions(options)
 		c.table.clients[c] = true
@@ -103,15 +108,14 @@ func (c *Client) setOptions(o *Options) {
 	if c.options != nil {
 		for _, p := range c.options.Prefixes {
 			c.table.prefixes.remove(p, c)
-			c.conn.Charge(-int64(len(p) + itemBytes))
 		}
+		c.conn.Charge(-c.options.bytes())
 	}
 	if c.options, c.origin, c.broken = o, 0, false; o == nil {
 		return
 	}
 	for _, p := range o.Prefixes {
 		c.table.prefixes.add(p, c)
-		c.conn.Charge(int64(len(p) + itemBytes))
 	}
 	if o.NoLoop {
 		c.origin = rand.Uint64() | 1

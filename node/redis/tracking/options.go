@@ -54,6 +54,14 @@ func (o Options) after(old *Options) (*Options, error) {
 	return &o, nil
 }
 
+// bytes returns the memory that the prefixes take.
+func (o *Options) bytes() (n int64) {
+	for _, p := range o.Prefixes {
+		n += int64(len(p) + itemBytes)
+	}
+	return n
+}
+
 func checkPrefixes(given, existing []string) error {
 	const text = "ERR Prefix '%s' overlaps with %s prefix '%s'. Prefixes for a single client must not overlap."
 	if len(given)+len(existing) > MaxPrefixes || slices.ContainsFunc(given, func(p string) bool { return len(p) > MaxPrefixBytes }) {

@@ -39,9 +39,10 @@ func withTable(t *testing.T, limit int, test func(*testing.T, *Table)) {
 
 type account struct{ bytes int64 }
 
-func (*account) Wake()               {}
-func (a *account) Charge(n int64)    { a.bytes += n }
-func (*account) CanRead([]byte) bool { return true }
+func (*account) Wake()                {}
+func (a *account) Keep(n int64) error { a.Charge(n); return nil }
+func (a *account) Charge(n int64)     { a.bytes += n }
+func (*account) CanRead([]byte) bool  { return true }
 
 func start(t *testing.T, table *Table, o Options) *Client {
 	c := table.NewClient(new(account))
