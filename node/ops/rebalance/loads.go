@@ -7,6 +7,7 @@ import (
 
 	"shardkv/ctrler/planner"
 	"shardkv/internal/shard"
+	"shardkv/node/peers/topology"
 )
 
 const (
@@ -19,6 +20,7 @@ const (
 type loads struct {
 	shards []planner.Load      // never changed
 	stored map[shard.GID]int64 // what the groups take on their leaders' disks, as far as known
+	sized  map[shard.GID]bool  // the groups whose leaders have answered in this term; never changed
 	owners []shard.GID         // by shard, at that time
 	at     time.Time
 }
@@ -38,11 +40,21 @@ func (l loads) storedBy(gid shard.GID, owners []shard.GID) int64 {
 	return bytes
 }
 
-// measure renews old loads. A shard keeps its last size while no leader has counted it,
-// as during a move.
+// unsized returns a group that has a leader and whose shards would still count as empty; 0 if there is none.
+func (l loads) unsized(t *topology.Table) shard.GID {
+	for _, gid := range t.Config.GIDs() {
+		if !l.sized[gid] && t.Nodes[t.Leaders[gid]].Answers {
+			return gid
+		}
+	}
+	return 0
+}
+
+// measure renews loads that are old or lack a group. A shard keeps its last size while no leader
+// has counted it, as during a move.
 func (s *Service) measure(ctx context.Context, last loads) loads {
 	t := s.cfg.Peers.Table()
-	if time.Since(last.at) < measureEvery || t.Config.Num == 0 {
+	if time.Since(last.at) < measureEvery && last.unsized(t) == 0 || t.Config.Num == 0 {
 		return last
 	}
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
@@ -50,6 +62,7 @@ func (s *Service) measure(ctx context.Context, last loads) loads {
 	shards := make([]planner.Load, len(t.Config.Owners))
 	copy(shards, last.shards)
 	stored := map[shard.GID]int64{}
+	sized := map[shard.GID]bool{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for gid := range t.Config.Groups {
@@ -63,7 +76,10 @@ func (s *Service) measure(ctx context.Context, last loads) loads {
 			stored[gid] = bytes
 		})
 		wg.Go(func() {
-			report, _ := s.cfg.Peers.SizesOf(ctx, t.Leaders[gid], gid) // empty if the leader does not answer
+			report, err := s.cfg.Peers.SizesOf(ctx, t.Leaders[gid], gid) // empty if the leader does not answer
+			mu.Lock()
+			defer mu.Unlock()
+			sized[gid] = err == nil || last.sized[gid]
 			for _, h := range report.Shards {
 				if int(h.Shard) < len(shards) && t.Config.Owners[h.Shard] == gid && h.Status.Serves() && (h.SizeKnown || h.Bytes > 0) {
 					shards[h.Shard].Bytes = h.Bytes
@@ -76,7 +92,7 @@ func (s *Service) measure(ctx context.Context, last loads) loads {
 	for i, r := range rates[:min(len(rates), len(shards))] {
 		shards[i].Traffic = float64(r.Sum())
 	}
-	return loads{shards, stored, t.Config.Owners, time.Now()}
+	return loads{shards, stored, sized, t.Config.Owners, time.Now()}
 }
 
 func (s *Service) serveStored(_ context.Context, _ string, gid shard.GID) (int64, error) {

@@ -3,6 +3,7 @@ package rebalance
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"shardkv/ctrler"
@@ -96,6 +97,9 @@ func (s *Service) simulate(ctx context.Context, c *ctrler.Replica, r round, o or
 	r.loads = s.measure(ctx, r.loads)
 	if o.Cancel {
 		return planner.CancelDrain(s.input(c, r), o.Drain)
+	}
+	if gid := r.loads.unsized(s.cfg.Peers.Table()); gid != 0 {
+		return nil, layout.Decision{}, fmt.Errorf("group %d has not said how much it stores: try again in a few seconds", gid)
 	}
 	return planner.Drain(s.input(c, r), o.Drain)
 }
