@@ -83,10 +83,7 @@ func (a *Service) Change(ctx context.Context, change api.Change) (api.Changed, e
 		sum := sha256.Sum256([]byte(change.RequestID))
 		copy(p.Request[:], sum[:])
 	}
-	warnings, err := checkPlanned(a.peers.Registry().Layout, p)
-	if err != nil {
-		return api.Changed{}, err
-	}
+	warnings := plannerWarnings(a.peers.Registry().Layout, p)
 	before := a.peers.Config() // in the new config a moved shard is the target's
 	done, err := a.peers.Change(ctx, p)
 	if err != nil {

@@ -115,26 +115,17 @@ func forgetReplaced(m *api.Member, groups []api.Group) {
 	m.Ctrler, m.Groups = m.Ctrler && !replaced(0), slices.DeleteFunc(m.Groups, replaced)
 }
 
-// checkPlanned refuses a change that gives shards to a group which the planner has ended,
-// and warns of one that the planner will undo.
-func checkPlanned(l layout.Layout, c control.Change) (warnings []string, err error) {
-	gids := c.GIDs
-	if c.Verb == control.Move {
-		gids = []shard.GID{c.To}
+// plannerWarnings warns of a change that the planner will undo.
+func plannerWarnings(l layout.Layout, c control.Change) (warnings []string) {
+	if c.Verb == control.Move && plans(l) {
+		return []string{"the planner may move the shard again to even out the load, or back to those that it commits with: `shardkv rebalance pause` stops it"}
 	}
-	for _, gid := range gids {
-		switch {
-		case l.IsRetired(gid):
-			return nil, api.Refused("group %d is retired, and its number is not used again: `shardkv groups` lists the others", gid)
-		case c.Verb != control.Leave && slices.Contains(l.Leaving, gid):
-			return nil, api.Refused("group %d is being retired and takes no shards: `shardkv status` shows the plan", gid)
-		case c.Verb == control.Leave && onlyAutomatic(l, gid):
+	for _, gid := range c.GIDs {
+		if c.Verb == control.Leave && onlyAutomatic(l, gid) {
 			warnings = append(warnings, fmt.Sprintf("group %d is retired for good once it is empty, and the planner may create another: `shardkv node drain NAME` shrinks the cluster", gid))
-		case c.Verb == control.Move && plans(l):
-			warnings = append(warnings, "the planner may move the shard again to even out the load, or back to those that it commits with: `shardkv rebalance pause` stops it")
 		}
 	}
-	return warnings, nil
+	return warnings
 }
 
 func onlyAutomatic(l layout.Layout, gid shard.GID) bool {

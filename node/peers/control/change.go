@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"shardkv/ctrler/placement"
+	"shardkv/ctrler/planner/layout"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
@@ -129,6 +131,9 @@ func (c Change) at(ctx context.Context, replica host.Ctrler) (Changed, error) {
 		ended, err := replica.Cancel(ctx)
 		return Changed{ended.Num, ended.Moves}, err
 	}
+	if err := c.checkRetired(replica.State().Layout()); err != nil {
+		return Changed{}, err
+	}
 	if c.DryRun {
 		var plan placement.Change
 		var err error
@@ -153,6 +158,24 @@ func (c Change) at(ctx context.Context, replica host.Ctrler) (Changed, error) {
 		num, err = replica.Move(ctx, c.Request, c.Expect, c.Shard, c.To)
 	}
 	return Changed{Num: num}, err
+}
+
+// checkRetired refuses a change that gives shards to a group which the planner has ended.
+// The leader checks that, since another node may not know the layout yet.
+func (c Change) checkRetired(l layout.Layout) error {
+	gids := c.GIDs
+	if c.Verb == Move {
+		gids = []shard.GID{c.To}
+	}
+	for _, gid := range gids {
+		switch {
+		case l.IsRetired(gid):
+			return &placement.Refusal{Text: fmt.Sprintf("group %d is retired, and its number is not used again: `shardkv groups` lists the others", gid)}
+		case c.Verb != Leave && slices.Contains(l.Leaving, gid):
+			return &placement.Refusal{Text: fmt.Sprintf("group %d is being retired and takes no shards: `shardkv status` shows the plan", gid)}
+		}
+	}
+	return nil
 }
 
 func readGIDs(r *wire.Reader) []shard.GID {
