@@ -133,8 +133,10 @@ func (r *Replica) ServerID() string { return r.cfg.ID }
 // Term answers another server's question for this one's term.
 func (r *Replica) Term() uint64 { return r.raft.Term() }
 
-// Transfer hands leadership over.
-func (r *Replica) Transfer(ctx context.Context) error { return r.raft.Transfer(ctx) }
+// Transfer hands leadership to another voter, which is one of the servers in to if there are any.
+func (r *Replica) Transfer(ctx context.Context, to ...string) error {
+	return r.raft.Transfer(ctx, to...)
+}
 
 // DiskHangs says that the disk keeps a write of another replica waiting, for
 // seconds already: a leader ends, so that another server with another disk leads.

@@ -302,8 +302,10 @@ func (g *Group) Term() uint64 { return g.replica.Term() }
 // Raft returns the state of the replica in its Raft group.
 func (g *Group) Raft() consensus.Status { return g.replica.Status() }
 
-// Transfer hands leadership to another voter.
-func (g *Group) Transfer(ctx context.Context) error { return g.replica.Transfer(ctx) }
+// Transfer hands leadership to another voter, which is one of the servers in to if there are any.
+func (g *Group) Transfer(ctx context.Context, to ...string) error {
+	return g.replica.Transfer(ctx, to...)
+}
 
 // applier is the consensus.Machine of a Group, apart from it so that its
 // methods are nobody else's to call.

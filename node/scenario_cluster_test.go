@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/node/config"
+	"shardkv/node/peers/control"
 )
 
 const (
@@ -133,27 +135,76 @@ func (c *virtualCluster) fault(kind string, gid shard.GID) {
 	}
 }
 
-// keepStalling holds back a node's messages for a time, again and again.
-func (c *virtualCluster) keepStalling(n *Node, stall time.Duration) {
-	streams := networkOf(c.t).streams
-	eachLink := func(change func(from, to string)) {
-		for _, other := range c.nodes {
-			change(n.cfg.Listen.Peer, other.cfg.Listen.Peer)
-			change(other.cfg.Listen.Peer, n.cfg.Listen.Peer)
+// keepMoving has groups leave and join, and moves single shards, until the test ends. The slowest
+// group stays so many configs behind.
+func (c *virtualCluster) keepMoving(backlog int) {
+	n := c.nodes[0]
+	groups, shards := len(n.peers.Config().Groups), n.cfg.Cluster.Shards
+	change := func(ctx context.Context, change control.Change) {
+		_, _ = n.peers.Change(ctx, change) // A move to the shard's owner is refused.
+	}
+	c.repeat(func(ctx context.Context) {
+		if c.lag() >= backlog {
+			wake.Sleep(ctx, 10*time.Millisecond)
+			return
+		}
+		gid := shard.GID(1 + rand.N(groups))
+		change(ctx, control.Change{Verb: control.Leave, GIDs: []shard.GID{gid}})
+		for ctx.Err() == nil && len(c.newest(ctx).Groups) < groups {
+			change(ctx, control.Change{Verb: control.Join, GIDs: []shard.GID{gid}})
+		}
+		for range 4 {
+			change(ctx, control.Change{Verb: control.Move, Shard: uint64(rand.N(shards)), To: shard.GID(1 + rand.N(groups))})
+		}
+	})
+}
+
+func (c *virtualCluster) newest(ctx context.Context) shard.Config {
+	config, _ := c.nodes[0].peers.Newest(ctx)
+	return config
+}
+
+// lag returns how many configs the slowest replica has yet to take.
+func (c *virtualCluster) lag() (configs int) {
+	for _, n := range c.nodes {
+		for _, gid := range n.cfg.Roles.Groups {
+			_, view, _ := n.replicas.Group(gid).Published()
+			configs = max(configs, int(c.nodes[0].peers.Config().Num)-int(view.Num()))
 		}
 	}
+	return configs
+}
+
+// repeat runs step again and again, until the test ends.
+func (c *virtualCluster) repeat(step func(context.Context)) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var wg sync.WaitGroup
 	c.t.Cleanup(wg.Wait)
 	c.t.Cleanup(cancel)
 	wg.Go(func() {
 		for ctx.Err() == nil {
-			eachLink(streams.Cut)
-			wake.Sleep(ctx, stall)
-			eachLink(streams.Heal)
-			wake.Sleep(ctx, stallGap)
+			step(ctx)
 		}
 	})
+}
+
+// keepStalling holds back a node's messages for a time, again and again.
+func (c *virtualCluster) keepStalling(n *Node, stall time.Duration) {
+	streams := networkOf(c.t).streams
+	c.repeat(func(ctx context.Context) {
+		c.eachLink(n, streams.Cut)
+		wake.Sleep(ctx, stall)
+		c.eachLink(n, streams.Heal)
+		wake.Sleep(ctx, stallGap)
+	})
+}
+
+// eachLink changes both directions between a node and each other one.
+func (c *virtualCluster) eachLink(n *Node, change func(from, to string)) {
+	for _, other := range c.nodes {
+		change(n.cfg.Listen.Peer, other.cfg.Listen.Peer)
+		change(other.cfg.Listen.Peer, n.cfg.Listen.Peer)
+	}
 }
 
 // counters sums the nodes' metrics, both by name and by "name/label".

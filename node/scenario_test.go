@@ -125,6 +125,8 @@ func (s *scenario) do(d directive) {
 		}
 	case "fault":
 		s.cluster.fault(d.names[0], shard.GID(d.take("group", 1)))
+	case "moves":
+		s.cluster.keepMoving(d.take("backlog", 20))
 	case "wait":
 		<-time.After(d.takeTime("ms"))
 	case "measure":

@@ -25,7 +25,8 @@
 // may be behind. Its group must confirm that it does without it, and once more after the
 // replica was closed and withdrawn, since a leader may readmit it on an old report.
 //
-// Every 20 s a node hands a group over if another of its voters leads at least two fewer.
+// Every 20 s a node hands a group over if another of its voters leads at least two fewer,
+// and has not failed of late.
 //
 // The package must not know how a replica is configured or what it stores.
 package supervisor

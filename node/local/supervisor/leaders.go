@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// balanceEvery is far longer than an election, so that a flapping host does
-	// not move leaderships back and forth.
+	// balanceEvery is far longer than an election, so that the reports show the last hand-over.
 	balanceEvery    = 20 * time.Second
 	balanceTimeout  = 5 * time.Second
 	stepDownTimeout = 3 * time.Second
@@ -32,12 +31,26 @@ func (s *Supervisor) StepDown() {
 			continue
 		}
 		wg.Go(func() {
-			if err := r.Transfer(ctx); err != nil && !errors.Is(err, consensus.ErrNotLeader) {
+			if err := s.transfer(ctx, r); err != nil && !errors.Is(err, consensus.ErrNotLeader) {
 				s.cfg.Log.Warn("leadership not handed over", "of", sl.title, "reason", err)
 			}
 		})
 	}
 	wg.Wait()
+}
+
+// transfer gives a leadership to a steady voter, or to any other if none takes it.
+func (s *Supervisor) transfer(ctx context.Context, r replica) error {
+	var heirs []string
+	for _, m := range r.Raft().Servers {
+		if s.mayLead(m) {
+			heirs = append(heirs, m.ID)
+		}
+	}
+	if len(heirs) > 0 && r.Transfer(ctx, heirs...) == nil {
+		return nil
+	}
+	return r.Transfer(ctx)
 }
 
 // followMaster transfers a cluster's only group to the node that has the Sentinel clients.
@@ -93,11 +106,17 @@ func (s *Supervisor) handOver(ctx context.Context, gid shard.GID, nodes ...strin
 	return tried
 }
 
-// liveVoters returns the nodes of the voters that answer and whose disks are not known to be slow.
+// mayLead says whether a server is a voter on a steady node whose disk is not known to be slow.
+func (s *Supervisor) mayLead(m consensus.Server) bool {
+	node := shard.NodeOf(m.ID)
+	return m.Voter && s.peers.Table().Nodes[node].Steady() && !s.cfg.SlowDisk(node)
+}
+
+// liveVoters returns the nodes of the voters that may lead.
 func (s *Supervisor) liveVoters(gid shard.GID) (nodes []string) {
 	for _, m := range s.servers(gid) {
-		if node := shard.NodeOf(m.ID); m.Voter && s.peers.Table().Nodes[node].Answers && !s.cfg.SlowDisk(node) {
-			nodes = append(nodes, node)
+		if s.mayLead(m) {
+			nodes = append(nodes, shard.NodeOf(m.ID))
 		}
 	}
 	return nodes

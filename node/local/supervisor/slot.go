@@ -25,7 +25,7 @@ const retryEvery = 500 * time.Millisecond
 type replica interface {
 	Raft() consensus.Status
 	History() history.History
-	Transfer(context.Context) error
+	Transfer(ctx context.Context, to ...string) error
 	DiskHangs()
 	Stop(reason error)
 	Failed() <-chan error

@@ -26,8 +26,8 @@ func (s *Supervisor) OtherVoters() (nodes []string) {
 	return slices.Compact(nodes)
 }
 
-// HandOver gives away each leadership of a Raft group in which one of the nodes votes. The ctrler
-// chooses its next leader itself, so it stays if another of its voters is slow too.
+// HandOver gives away each leadership of a Raft group in which one of the nodes votes. The ctrler's
+// may go to any voter, so it stays if another of them is slow too.
 func (s *Supervisor) HandOver(ctx context.Context, nodes []string) {
 	ctx, cancel := context.WithTimeout(ctx, slowHandOverTimeout)
 	defer cancel()
@@ -43,7 +43,7 @@ func (s *Supervisor) HandOver(ctx context.Context, nodes []string) {
 			if g, ok := r.(*group.Group); ok {
 				err = g.HandOver(ctx, func(server string) bool { return wanted(shard.NodeOf(server)) })
 			} else if !slices.ContainsFunc(s.otherVoters(r), s.cfg.SlowDisk) {
-				err = r.Transfer(ctx)
+				err = s.transfer(ctx, r)
 			}
 			if err != nil && !errors.Is(err, consensus.ErrNotLeader) {
 				s.cfg.Log.Warn("leadership not handed over", "of", sl.title, "reason", err)

@@ -93,7 +93,7 @@ func (d *Directory) rebuild() {
 		Leaders: d.leaders.Nodes(), Holders: make(map[shard.GID][]Held), holding: make(map[shard.GID][]string),
 	}
 	for id, s := range d.nodes {
-		n := Node{Member: s.member, Report: s.report, Offset: s.offset, at: s.at, progress: s.progress}
+		n := Node{Member: s.member, Report: s.report, Offset: s.offset, at: s.at, progress: s.progress, failures: s.failures}
 		n.Answers = id == d.self || s.answers()
 		t.Nodes[id] = n
 		if !n.Answers {

@@ -14,6 +14,7 @@ type nodeState struct {
 	report   Report
 	at       time.Time // of the report; zero: none
 	progress map[shard.GID]Progress
+	failures failures
 	offset   int64
 	polling  bool
 	failing  bool // the last poll failed

@@ -123,6 +123,9 @@ func (p *Poller) pollOne(node string) {
 		s.offset = offset
 		p.takePolled(s, r)
 	}
+	if err != nil && !s.at.IsZero() { // A node that is still starting for the first time has not failed.
+		s.failures.note(time.Now())
+	}
 	if err != nil && !s.member.Alive {
 		p.leaders.Forget(node)
 		p.rebuildIfNews()

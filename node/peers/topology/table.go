@@ -31,6 +31,7 @@ type Node struct {
 
 	at       time.Time // of the report
 	progress map[shard.GID]Progress
+	failures failures
 }
 
 // Live tells whether the node runs, by gossip or by its own answers.

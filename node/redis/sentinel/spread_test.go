@@ -191,3 +191,20 @@ func TestRandomFaultsWhileSpread(t *testing.T) {
 		})
 	}
 }
+
+// If this fails, clients are sent back to a flapping host, and lose their connections at each flap.
+func TestFlappingHostGetsNoClientsBack(t *testing.T) {
+	simulateSpread(t, 4, func(w *world) {
+		w.agreed()
+		for range 2 * evenAfter / (12 * time.Second) {
+			w.cut(0, 1, 2, 3)
+			w.pass(3 * time.Second)
+			w.heal()
+			w.pass(9 * time.Second)
+		}
+		w.expectEven(w.agreed(), "123")
+		if switches := w.hosts[1].switches; switches > 3 {
+			w.t.Errorf("%d switches, want one to each other host", switches)
+		}
+	})
+}
