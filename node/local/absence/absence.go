@@ -3,7 +3,7 @@
 // returns, the old copies are still in its sockets and queues, or TCP sends them again.
 //
 //   - A node is absent once it has not run for awayAfter, or has heard no other node for silentAfter.
-//     From then on it sends nothing to a group that has other voters.
+//     From then on it sends nothing to a group that has other voters. A wait for a processor counts as neither.
 //   - When it reaches other nodes again, it asks whether they have gone on without it. If one has, it
 //     closes the connections of its clients before it sends anything.
 //   - If none has, the clients had nowhere else to go, and are served.
@@ -12,6 +12,7 @@ package absence
 import (
 	"context"
 	"math"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,9 +63,10 @@ type Config struct {
 // Monitor notices the absences of its node.
 type Monitor struct {
 	cfg     Config
+	yield   func()    // runtime.Gosched, except in tests
 	started time.Time // The durations below count from here.
 
-	awakeUntil atomic.Int64 // Without another tick, the node counts as paused from then on.
+	awakeUntil atomic.Int64 // Without another sign of life, the node counts as paused from then on.
 	ticked     wake.Signal
 	absent     atomic.Bool
 	replacedAt atomic.Pointer[time.Time]
@@ -79,7 +81,7 @@ type gap struct{ from, to time.Duration }
 
 // New returns a Monitor that answers other nodes. Its own node counts as present unless Run is at work.
 func New(c Config) *Monitor {
-	m := &Monitor{cfg: c, started: time.Now()}
+	m := &Monitor{cfg: c, yield: runtime.Gosched, started: time.Now()}
 	m.awakeUntil.Store(math.MaxInt64)
 	m.replacedAt.Store(new(time.Time))
 	wentOnCall.Handle(c.Net, func(_ context.Context, _ string, ms uint64) (bool, error) {
@@ -90,8 +92,15 @@ func New(c Config) *Monitor {
 
 func (m *Monitor) now() time.Duration { return time.Since(m.started) }
 
-// awake reads the clock, since after a pause any goroutine may run before that of Run.
-func (m *Monitor) awake() bool { return int64(m.now()) < m.awakeUntil.Load() }
+// awake reads the clock, since after a pause any goroutine may run before that of Run. On a busy
+// node Run may be late too, so each call is also a sign of life.
+func (m *Monitor) awake() bool {
+	now, until := m.now(), time.Duration(m.awakeUntil.Load())
+	if now < until && until < now+awayAfter-tickEvery/2 { // Storing each time would make the cores contend.
+		m.awakeUntil.CompareAndSwap(int64(until), int64(now+awayAfter))
+	}
+	return now < until
+}
 
 // Present says whether the node may send its clients' commands.
 func (m *Monitor) Present() bool { return m.awake() && !m.absent.Load() }
@@ -112,6 +121,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer m.stayAwake(math.MaxInt64)
 	var silence time.Duration // It does not count short pauses, in which nothing can be heard.
 	joined := false
+	var queueing atomic.Bool
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for m.stayAwake(m.now() + awayAfter); wake.Sleep(ctx, wake.Together(tickEvery)); {
@@ -119,7 +129,15 @@ func (m *Monitor) Run(ctx context.Context) {
 		heard := m.cfg.Heard()
 		alone := m.cfg.Alone()
 		joined = joined || heard || alone
-		silence += tickEvery
+		// What has arrived is heard only when its reader gets a processor. So a tick counts as silent
+		// only if a goroutine that queued behind the readers has run since the last one.
+		if !queueing.Swap(true) {
+			silence += tickEvery
+			probes.Go(func() {
+				m.yield()
+				queueing.Store(false)
+			})
+		}
 		if heard || alone || !joined {
 			silence = 0
 		}
@@ -134,7 +152,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		if heard {
 			m.noteContact(now)
 		}
-		m.stayAwake(now + awayAfter)
+		m.stayAwake(max(now+awayAfter, time.Duration(m.awakeUntil.Load())))
 	}
 }
 

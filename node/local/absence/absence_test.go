@@ -192,3 +192,51 @@ func TestLoneVoterCountsOnlyContact(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, a node whose goroutines wait for a processor closes its clients' connections.
+func TestBusyNodeIsNotAbsent(t *testing.T) {
+	const runQueue = 3 * time.Second
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var heard, late, unplugged atomic.Bool
+		heard.Store(true)
+		m := New(Config{
+			Net: new(calltest.Network).Port("a"),
+			Heard: func() bool {
+				if late.Swap(false) {
+					<-time.After(runQueue)
+				}
+				return heard.Swap(false)
+			},
+			Others: func() []string { return nil },
+			Alone:  func() bool { return false },
+		})
+		m.yield = func() {
+			<-time.After(runQueue)
+			heard.Store(!unplugged.Load()) // by a reader that was ahead in the queue
+		}
+		var running sync.WaitGroup
+		running.Go(func() { m.Run(ctx) })
+		for i := range 300 {
+			<-time.After(100 * time.Millisecond)
+			if !m.Present() {
+				t.Errorf("the node counts as absent after %d requests", i)
+				break
+			}
+			if i == 150 {
+				late.Store(true)
+			}
+		}
+		unplugged.Store(true)
+		running.Go(func() {
+			for ctx.Err() == nil && m.Present() {
+				<-time.After(100 * time.Millisecond)
+			}
+			if ctx.Err() != nil {
+				t.Error("a busy node never notices that it is unplugged")
+			}
+		})
+		running.Wait()
+	})
+}
