@@ -115,7 +115,7 @@ func (n *Node) clientWarnings() []string {
 	if !n.started.Load() {
 		return nil
 	}
-	return append(n.sentinel.Warnings(), n.mapReaders.Warnings(n.cfg.Name)...)
+	return slices.Concat(n.sentinel.Warnings(), n.mapReaders.Warnings(n.cfg.Name), n.scripts.Scheduler.Warnings(n.cfg.Name))
 }
 
 func (n *Node) logSwitch(from, to sentinel.Node) {

@@ -209,3 +209,48 @@ func TestScriptCountsFieldsThatKeepExpiring(t *testing.T) {
 		stop()
 	})
 }
+
+// endlessWalks spend their time in round trips, which is not their own.
+var endlessWalks = []string{
+	"while true do redis.call('scan', 0, 'count', 1) end",
+	"redis.call('dbsize') for i = 1, 1e9 do redis.call('get', 'none:' .. i * 7919 % 1000003) end",
+}
+
+func TestEndlessWalkHoldsWritersBriefly(t *testing.T) {
+	withWalkClients(t, func(c *walkClients) {
+		c.do("MSET", "a", 1, "b", 1, "c", 1, "d", 1)
+		for _, script := range endlessWalks {
+			stop := c.keepDoing(1, func(i int64) {
+				c.do("SET", "other", i)
+				<-time.After(100 * time.Millisecond)
+			})
+			err := c.client().Do(c.t.Context(), "EVAL_RO", script, 0).Err()
+			if longest := stop(); longest > 6*time.Second || !goredis.HasErrorPrefix(err, "a script or transaction must end within 5s") {
+				c.t.Errorf("%s holds a SET for %v, and gets %v", script, longest, err)
+			}
+		}
+	})
+}
+
+func TestSlowScriptIsReportedAndKilled(t *testing.T) {
+	withWalkClients(t, func(c *walkClients) {
+		c.clients = c.clients[:1]
+		c.do("MSET", "a", 1, "b", 1, "c", 1, "d", 1)
+		ended := make(chan error)
+		go func() {
+			ended <- c.client().Eval(c.t.Context(), "redis.call('set', 'a', 2) "+endlessWalks[0], nil).Err()
+		}()
+		<-time.After(1500 * time.Millisecond)
+		if warnings := c.nodes[0].clientWarnings(); len(warnings) != 1 {
+			c.t.Errorf("the warnings are %q", warnings)
+		}
+		c.want("OK", "SCRIPT", "KILL")
+		if err := <-ended; !goredis.HasErrorPrefix(err, "Script killed") {
+			c.t.Errorf("the script gets %v", err)
+		}
+		c.want("1", "GET", "a")
+		if err := c.client().ScriptKill(c.t.Context()).Err(); !goredis.HasErrorPrefix(err, "NOTBUSY") {
+			c.t.Errorf("a second SCRIPT KILL gets %v", err)
+		}
+	})
+}

@@ -18,6 +18,8 @@ const (
 // where no EVAL displaces them, since their clients may not be able to send them again.
 // The zero value works without peers.
 type Cache struct {
+	Scheduler Scheduler // of all that the node runs
+
 	net   peercall.Network
 	peers func() []string
 

@@ -89,13 +89,13 @@ func (l *Library) compile(c *Cache) (*Script, error) {
 	return c.put(s), nil
 }
 
-// Register runs the top level and sets Functions. Of the input it uses Timeout, Log and Version.
+// Register runs the top level and sets Functions. It uses no Host.
 func (l *Library) Register(ctx context.Context, c *Cache, input Input) error {
 	s, err := l.compile(c)
 	if err != nil {
 		return err
 	}
-	in := acquire(input)
+	in := acquire(ctx, input)
 	defer in.release()
 	var r registration
 	err = in.vm.Run(ctx, input.Timeout, func(t *lua.Thread) { in.runTopLevel(t, s, &r) })
@@ -117,7 +117,7 @@ func (l *Library) Call(ctx context.Context, c *Cache, name string, input Input) 
 	if err != nil {
 		return reply, err
 	}
-	in := acquire(input)
+	in := acquire(ctx, input)
 	defer in.release()
 	err = in.vm.Run(ctx, input.Timeout, func(t *lua.Thread) {
 		r := registration{wanted: name}

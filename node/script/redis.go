@@ -126,9 +126,15 @@ func (in *interpreter) execute(t *lua.Thread) kv.Reply {
 	if err != nil {
 		t.Abort(err)
 	}
-	if took := time.Since(start); took > stall || in.keysUsed() > keys {
+	took := time.Since(start)
+	fetched := in.keysUsed() > keys
+	if fetched || took > stall {
 		t.Extend(took)
 	}
+	if !fetched {
+		in.spend(int(took / stepTime)) // It may have computed all that time.
+	}
+	in.stopIfTold()
 	t.Step(commandSteps)
 	return reply
 }

@@ -36,6 +36,13 @@ type Input struct {
 	KeysUsed func() int
 	// Expect, if set, is told of decoded lists from which the script may build the names of keys.
 	Expect func(list kv.Reply)
+
+	// Scheduler, if set, makes the run take turns with others.
+	Scheduler *Scheduler
+	// Progress, if set, gives the transaction more time after long waits for turns. An error aborts the script.
+	Progress func() error
+	// Err, if set, is asked now and then for an error that aborts the script.
+	Err func() error
 }
 
 // interpreter is a VM with Redis's libraries.
@@ -51,6 +58,7 @@ type interpreter struct {
 // run is the state that ends with a script.
 type run struct {
 	Input
+	pacing
 	resp3     bool
 	logged    int
 	replySize int
@@ -60,6 +68,7 @@ type run struct {
 var interpreters = sync.Pool{New: func() any {
 	in := new(interpreter)
 	in.vm, in.resetStdlib = stdlib.New()
+	in.vm.Check = in.check
 	in.resetJSON = lualib.OpenJSON(in.vm, in.decoded)
 	lualib.OpenBit(in.vm)
 	lualib.OpenMsgpack(in.vm, in.decoded)
@@ -70,9 +79,10 @@ var interpreters = sync.Pool{New: func() any {
 }}
 
 // acquire takes an interpreter from the pool for one run.
-func acquire(input Input) *interpreter {
+func acquire(ctx context.Context, input Input) *interpreter {
 	in := interpreters.Get().(*interpreter)
 	in.Input = input
+	in.pacing = pacing{ctx: ctx, began: time.Now(), left: freeSteps}
 	in.nameVersion(input.Version)
 	return in
 }
@@ -80,7 +90,7 @@ func acquire(input Input) *interpreter {
 // Run executes the script. An error that it raises is a reply. A returned error means
 // that it was aborted and that its writes must be discarded.
 func (s *Script) Run(ctx context.Context, input Input) (reply kv.Reply, err error) {
-	in := acquire(input)
+	in := acquire(ctx, input)
 	defer in.release()
 	err = in.vm.Run(ctx, input.Timeout, func(t *lua.Thread) {
 		t.Globals.Define("KEYS", stringList(t, input.Keys))
@@ -120,6 +130,9 @@ func (s *Script) load(t *lua.Thread) *lua.Function {
 }
 
 func (in *interpreter) release() {
+	if in.slow {
+		in.Scheduler.slow.Add(-1)
+	}
 	in.run = run{}
 	in.vm.Globals.Define("KEYS", nil)
 	in.vm.Globals.Define("ARGV", nil)

@@ -112,10 +112,15 @@ func (e *evalCall) run(s *scope) kv.Reply {
 	config, db := s.conn.config, s.db
 	host := &scriptHost{scope: s, eval: e, slot: -1}
 	s.tx.Expect(reply.List(e.args[:min(len(e.args), kv.MaxTxKeys)], kv.BulkReply))
-	p, err := e.code(s.ctx, script.Input{
-		Host: host, Keys: e.keys, Args: e.args, Timeout: config.ScriptTimeout, Log: config.Log, KeysUsed: s.keysUsed,
-		Expect: s.tx.Expect, Version: introspect.RedisVersion,
-	})
+	input := config.scriptInput()
+	input.Host = host
+	input.Keys = e.keys
+	input.Args = e.args
+	input.KeysUsed = s.keysUsed
+	input.Expect = s.tx.Expect
+	input.Progress = s.tx.Progress
+	input.Err = s.checkWalkTime
+	p, err := e.code(s.ctx, input)
 	s.db = db // a SELECT ends with its script
 	if err != nil {
 		return s.fail(err)
@@ -124,6 +129,11 @@ func (e *evalCall) run(s *scope) kv.Reply {
 		config.advisor.Learn(e.name, e.args, host.used)
 	}
 	return p
+}
+
+// scriptInput returns what all runs of scripts and libraries have in common.
+func (config *Config) scriptInput() script.Input {
+	return script.Input{Timeout: config.ScriptTimeout, Log: config.Log, Version: introspect.RedisVersion, Scheduler: &config.Scripts.Scheduler}
 }
 
 func (c *conn) scriptLoad(args [][]byte) kv.Reply {
@@ -148,6 +158,9 @@ func (c *conn) scriptFlush(args [][]byte) kv.Reply {
 	return reply.OK
 }
 
-func (*conn) scriptKill([][]byte) kv.Reply {
+func (c *conn) scriptKill([][]byte) kv.Reply {
+	if c.config.Scripts.Scheduler.Kill() {
+		return reply.OK
+	}
 	return kv.ErrorReply("NOTBUSY No scripts in execution right now.")
 }

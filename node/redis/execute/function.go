@@ -11,7 +11,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/node/redis/command"
-	"shardkv/node/redis/introspect"
 	"shardkv/node/redis/reply"
 	"shardkv/node/router/coordinator"
 	"shardkv/node/script"
@@ -122,7 +121,7 @@ func (s *scope) functionLoad(args [][]byte) kv.Reply {
 	if err != nil {
 		return reply.Error(err)
 	}
-	replace, invalid := last > 2, l.Register(s.ctx, config.Scripts, script.Input{Timeout: config.ScriptTimeout, Log: config.Log, Version: introspect.RedisVersion})
+	replace, invalid := last > 2, l.Register(s.ctx, config.Scripts, config.scriptInput())
 	return s.changeLibraries(reply.Text(l.Name), func(s *scope) error {
 		switch set, err := s.libraries(); {
 		case err != nil:

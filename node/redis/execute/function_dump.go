@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"shardkv/internal/kv"
-	"shardkv/node/redis/introspect"
 	"shardkv/node/redis/reply"
 	"shardkv/node/script"
 	"shardkv/node/script/function"
@@ -33,7 +32,7 @@ func (s *scope) functionRestore(args [][]byte) kv.Reply {
 		return kv.ErrorReply("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 	}
 	libraries, err := function.ReadDump(args[2], func(l *script.Library) error {
-		return l.Register(s.ctx, config.Scripts, script.Input{Timeout: config.ScriptTimeout, Log: config.Log, Version: introspect.RedisVersion})
+		return l.Register(s.ctx, config.Scripts, config.scriptInput())
 	})
 	if err != nil {
 		return reply.Error(err)

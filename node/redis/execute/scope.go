@@ -62,10 +62,13 @@ var scopedHandlers = map[string]func(*scope, [][]byte) kv.Reply{
 	"select":           (*scope).selectDB,
 }
 
-// alive says whether the attempt may go on. It ends at its deadline and at a hang-up.
+// alive says whether the attempt may go on. It ends at its deadline, at a hang-up, and soon after a walk.
 func (s *scope) alive() bool {
 	if s.err == nil && s.ctx.Err() != nil {
 		s.err = context.Cause(s.ctx)
+	}
+	if s.err == nil {
+		s.err = s.checkWalkTime()
 	}
 	return s.err == nil
 }

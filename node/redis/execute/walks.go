@@ -19,9 +19,9 @@ import (
 // each page counts as progress of its transaction, and repeated walks share one listing.
 
 const (
-	// walkTimeouts is how many times as long as a script may run an attempt may walk. With the
-	// default timeout, those who wait for its keys outlast that.
-	walkTimeouts = 16
+	// Writers wait for an attempt's holds, so its body must end this soon after its first walk has
+	// begun. A longer client.timeout takes the place of this time.
+	walkTime = 5 * time.Second
 
 	maxListingBytes = 64 << 20 // of the listings of one attempt
 	nameMemory      = 32       // of a key in a listing, beside its bytes
@@ -33,7 +33,7 @@ type walks struct {
 	within    walkscope.Shards // of the command at hand; see asMaster
 	earlier   map[kv.Key]bool  // see coordinator.Tx.EarlierWrites
 	pages     int
-	took      time.Duration
+	began     time.Time          // of the first
 	listings  map[uint8]*listing // by database
 	memory    int64              // of all listings
 	lastCount *keyCount
@@ -54,23 +54,27 @@ type listing struct {
 	direct   int // so many go to the groups as they are
 }
 
-// walking limits the time of a handler that walks, so that an endless script still ends.
+// walking wraps a handler that walks.
 func walking(handler func(*scope, [][]byte) kv.Reply) func(*scope, [][]byte) kv.Reply {
 	return func(s *scope, args [][]byte) kv.Reply {
 		if standby := s.conn.config.Standby; standby != nil && standby() { // Shards refuse only commands with keys.
 			return s.fail(txn.ErrStandby)
 		}
-		if limit := walkTimeouts * s.conn.config.ScriptTimeout; s.walks.took > limit {
-			return s.fail(fmt.Errorf("ERR a script or transaction may search the keys for %v, and nothing was written: use SCAN outside it, or raise client.timeout", limit))
-		}
-		if s.tx != nil && s.walks.earlier == nil {
+		if s.tx != nil && s.walks.began.IsZero() {
+			s.walks.began = time.Now()
 			s.walks.earlier = s.tx.EarlierWrites()
 		}
-		start := time.Now()
-		p := handler(s, args)
-		s.walks.took += time.Since(start)
-		return p
+		return handler(s, args)
 	}
+}
+
+// checkWalkTime returns an error once an attempt that has walked is out of time.
+func (s *scope) checkWalkTime() error {
+	limit := max(walkTime, 2*s.conn.config.ScriptTimeout)
+	if s.walks.began.IsZero() || time.Since(s.walks.began) <= limit {
+		return nil
+	}
+	return fmt.Errorf("ERR a script or transaction must end within %v of its first search of the keys, and nothing was written: use SCAN outside it, or raise client.timeout", limit)
 }
 
 // perMaster wraps the handler of a command that cluster clients send to every master.

@@ -20,7 +20,6 @@ const (
 	maxNesting = 200    // nested pcalls and coroutines
 
 	largeRun   = 4 << 20 // reachable bytes from which a run needs one of largeRuns
-	longRun    = 1 << 20 // steps from which it needs one too
 	checkSteps = 1024    // between two looks at the clock
 )
 
@@ -39,16 +38,16 @@ var ErrTime = errors.New("script exceeded its time limit")
 var (
 	errMemory = fmt.Errorf("script exceeded its memory limit (%d MiB, %d MiB a string)", MaxMemory>>20, MaxString>>20)
 	errStack  = fmt.Errorf("script exceeded its stack limit (%d calls, %d pcalls or coroutines)", maxCalls, maxNesting)
-	errBusy   = budget.Refusal("OOM this node is overloaded with long scripts and did not execute the request: try again, or split the script")
+	errBusy   = budget.Refusal("OOM this node is overloaded with large scripts and did not execute the request: try again, or split the script")
 )
 
-// largeRuns bounds how many runs of the process can approach MaxMemory, or compete
-// with Raft for the processors, at once.
+// largeRuns bounds how many runs of the process can approach MaxMemory at once.
 var largeRuns = make(chan struct{}, 4)
 
 // meter enforces the limits of one run.
 type meter struct {
 	ctx      context.Context
+	onCheck  func(steps int)
 	limit    time.Duration
 	deadline time.Time
 	steps    int
@@ -89,15 +88,17 @@ func (m *meter) Scan(v Value) {
 }
 
 func (m *meter) check() {
-	m.total += m.steps
-	if m.steps = 0; m.ctx.Err() != nil {
+	steps := m.steps
+	m.total += steps
+	m.steps = 0
+	if m.ctx.Err() != nil {
 		m.Abort(m.ctx.Err())
 	}
 	if time.Until(m.deadline) <= 0 {
 		m.timeOut()
 	}
-	if m.total >= longRun {
-		m.admitLarge()
+	if m.onCheck != nil {
+		m.onCheck(steps)
 	}
 }
 

@@ -12,6 +12,8 @@ type VM struct {
 	meter
 	Globals    *Table
 	StringMeta *Table
+	// Check, if set, is told of a run's work about every thousand steps. It may wait, or call Abort.
+	Check func(steps int)
 
 	main    *Thread
 	started map[*Thread]bool // the coroutines that have a goroutine
@@ -48,7 +50,8 @@ func (vm *VM) Library(name string, funcs Funcs) *Table {
 func (vm *VM) Run(ctx context.Context, limit time.Duration, main func(*Thread)) (err error) {
 	t := vm.main
 	*t = Thread{VM: vm, status: running, stack: t.stack, callers: t.callers}
-	vm.meter, vm.nesting = meter{ctx: ctx, limit: limit, deadline: time.Now().Add(limit), allowance: firstAllowance}, 0
+	vm.meter = meter{ctx: ctx, onCheck: vm.Check, limit: limit, deadline: time.Now().Add(limit), allowance: firstAllowance}
+	vm.nesting = 0
 	defer func() {
 		if vm.err != nil {
 			recover()
