@@ -148,7 +148,7 @@ type MarkerRequest struct {
 	Backup string   `json:"backup"`
 	Files  int      `json:"files"`
 
-	// Exclude has the patterns of the keys that clients may write meanwhile. It needs TakesExclude.
+	// Exclude has the patterns of the keys that clients may write meanwhile.
 	Exclude []string `json:"exclude,omitempty"`
 }
 
@@ -173,8 +173,6 @@ type Marker struct {
 	TakesFieldTimes    bool `json:"takes_field_times,omitempty"`
 	TakesHighDatabases bool `json:"takes_high_databases,omitempty"`
 	TakesEarlierExpiry bool `json:"takes_earlier_expiry,omitempty"`
-
-	TakesExclude bool `json:"takes_exclude,omitempty"` // since cluster version 9
 
 	// Unfinished is another backup whose marker the node knows of. Only GetMarker tells it.
 	Unfinished string `json:"unfinished,omitempty"`

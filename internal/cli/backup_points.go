@@ -38,12 +38,12 @@ func (c *command) followBackup(ctx context.Context, cmd *ucli.Command) error {
 		return err
 	}
 	o.Progress = bar.showIfSlow
-	o.Cluster, clients, err = nodesToFollow(ctx, clients, o.Warn)
+	cluster, clients, err := nodesToFollow(ctx, clients, o.Warn)
 	if err != nil && !cmd.IsSet("addr") {
-		o.Cluster, clients, err = seedToFollow(ctx, cmd, err, o.Warn)
+		cluster, clients, err = seedToFollow(ctx, cmd, err, o.Warn)
 	}
 	if err == nil {
-		o.Post = postToAnyNode(o.Cluster, clients...)
+		o.Post = postToAnyNode(cluster, clients...)
 		err = archive.Follow(ctx, o, schedule, func(p archive.Point) {
 			bar.terminal.end()
 			bar.began = time.Time{}

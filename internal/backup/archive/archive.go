@@ -26,8 +26,6 @@ type Options struct {
 	Post       func(ctx context.Context, path string, in, out any) error
 	Partial    bool // Create may leave out groups that are down
 	SkipCaches bool // Create and a Writer leave out the keys that may be evicted
-	// Cluster is the id that a Writer assumes if its node is too old to name the cluster in a cut.
-	Cluster string
 
 	// These are called by one goroutine at a time.
 	Progress func(Progress)

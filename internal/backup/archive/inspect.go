@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bytes"
 	"fmt"
 
 	"shardkv/internal/backup"
@@ -10,7 +9,7 @@ import (
 // refuseHalfRestored passes pages on to fn until one shows that a restore into the cluster is unfinished.
 func refuseHalfRestored(fn pageFunc) pageFunc {
 	inspect := func(rec backup.Record) error {
-		if !rec.Deleted && rec.DB == backup.MarkerDB && bytes.HasPrefix(rec.Key, []byte(backup.MarkerPrefix)) {
+		if !rec.Deleted && backup.IsMarker(rec.DB, rec.Key) {
 			return fmt.Errorf("a restore is unfinished: let `backup restore` end, or delete the key %.60q in database %d", rec.Key, rec.DB)
 		}
 		return nil

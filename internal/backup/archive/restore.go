@@ -37,7 +37,7 @@ func Restore(ctx context.Context, o Options, from Source, exclude ...string) (Su
 	if err := m.checkSettingsAllowed(ctx); err != nil {
 		return Summary{}, err
 	}
-	r := restore{merged: m, listed: points}
+	r := restore{merged: m, listed: points, exclude: exclude}
 	r.target, err = r.marker(ctx, backup.GetMarker, 0)
 	if err != nil {
 		return Summary{}, err
@@ -46,9 +46,6 @@ func Restore(ctx context.Context, o Options, from Source, exclude ...string) (Su
 		if err := m.checkCaches(nil); err != nil {
 			return Summary{}, err
 		}
-	}
-	if r.target.TakesExclude {
-		r.exclude = exclude
 	}
 	first, err := r.prepare(ctx)
 	if err != nil {

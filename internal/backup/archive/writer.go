@@ -241,7 +241,7 @@ func (w *Writer) store(ctx context.Context, cut, parent *delta.Cut) (manifest, e
 // nextManifest returns the manifest of a full point after the newest, without files.
 func (w *Writer) nextManifest(cut backup.Cut) manifest {
 	m := newManifest(cut)
-	m.Cluster = cmp.Or(cut.Cluster, w.o.Cluster)
+	m.Cluster = cut.Cluster
 	m.Number = w.newest.number + 1
 	m.Base = m.Number
 	if m.Number > 1 {

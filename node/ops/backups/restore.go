@@ -9,7 +9,6 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
-	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/router"
 	"shardkv/node/router/coordinator"
@@ -135,7 +134,6 @@ func (s *Service) marker(ctx context.Context, req backup.MarkerRequest) (backup.
 	return backup.Marker{
 		Exists: err == nil && n >= 0, Files: n, TakesEarlierExpiry: true,
 		TakesFunctions: true, TakesFieldTimes: true, TakesHighDatabases: true,
-		TakesExclude: s.cfg.Net.Version() >= version.GuardedRestores,
 	}, nil
 }
 
