@@ -128,14 +128,13 @@ func (c copier) copyFromServer(ctx context.Context, keys []*key) {
 	strs, collections := c.describe(ctx, keys)
 	c.copyWhole(ctx, strs, c.src.readWith("get"))
 	c.estimate(ctx, collections)
-	c.copyValues(ctx, collections, c.limited.readWith("dump"))
+	dumped, rest := partition(collections, (*key).fitsOneCommand)
+	refused := c.copyWhole(ctx, dumped, c.limited.readWith("dump"))
+	c.copyInPages(ctx, append(rest, eachSmall(ctx, refused, c.copySmall)...))
 }
 
-// copyValues copies each key in the fastest way that its size and the two sides allow.
-func (c copier) copyValues(ctx context.Context, keys []*key, read valueReader) {
-	whole, rest := partition(keys, (*key).fitsOneCommand)
-	rest = append(rest, eachSmall(ctx, c.copyWhole(ctx, whole, read), c.copySmall)...)
-	c.eachCollection(ctx, rest, func(k *key) error { return c.copyCollection(ctx, k) })
+func (c copier) copyInPages(ctx context.Context, keys []*key) {
+	c.eachCollection(ctx, keys, func(k *key) error { return c.copyCollection(ctx, k) })
 }
 
 func partition(keys []*key, test func(*key) bool) (passed, rest []*key) {

@@ -3,10 +3,9 @@ package rediscopy
 import (
 	"context"
 	"slices"
-	"strings"
 )
 
-const warnFieldTTLs = "some hash fields have a TTL of their own, and are copied without it: both sides need HPEXPIRETIME and HPEXPIREAT, which came with Redis 7.4, Valkey 9 and shardkv's cluster version 4"
+const warnFieldTTLs = "some hash fields have a TTL of their own, and are copied without it: both sides need HPEXPIRETIME and HPEXPIREAT, which came with Redis 7.4 and Valkey 9"
 
 const warnUncomparedTTLs = "some hash fields have a TTL of their own, which was not compared: the other side lacks or refuses HPEXPIRETIME"
 
@@ -28,7 +27,7 @@ func (s *server) lacksFieldTimes(err error) bool {
 	if !declined(err) || changed(err) {
 		return false
 	}
-	absent := hasCode(err, "ERR unknown") || strings.Contains(err.Error(), "needs cluster version")
+	absent := hasCode(err, "ERR unknown")
 	if !absent && s.isShardkv() && hasCode(err, "ERR") {
 		return false
 	}

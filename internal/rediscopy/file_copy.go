@@ -18,7 +18,8 @@ func (c copier) copyFromFile(ctx context.Context, keys []*key) {
 			todo = append(todo, k)
 		}
 	}
-	c.copyValues(ctx, todo, c.readStored)
+	fitting, rest := partition(todo, (*key).fitsOneCommand)
+	c.copyInPages(ctx, append(rest, c.copyWhole(ctx, fitting, c.readStored)...))
 }
 
 // readStored is the valueReader of a file.
@@ -39,23 +40,6 @@ func (c copier) readStored(_ context.Context, keys []*key) []value {
 		values[i] = value{data, k.stored.ExpireAt, err}
 	}
 	return values
-}
-
-// readStoredSmall is readSmall from a file.
-func (c copier) readStoredSmall(_ context.Context, keys []*key) (copies []smallCopy) {
-	for _, k := range keys {
-		s, expires := smallCopy{key: k, expireAt: k.stored.ExpireAt}, false
-		err := k.stored.Visit(func(item [][]byte) error {
-			s.items = append(s.items, texts(item)...)
-			expires = expires || rdb.FieldExpiry(item) != 0
-			return nil
-		})
-		if err != nil || expires {
-			s.items = nil
-		}
-		copies = append(copies, s)
-	}
-	return copies
 }
 
 func texts(parts [][]byte) []any {

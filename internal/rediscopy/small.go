@@ -73,12 +73,8 @@ func (c copier) readSmall(ctx context.Context, keys []*key) []smallCopy {
 // read, or that are not small after all. It takes the steps of copyCollection, each in a pipeline of
 // its own, since the cluster client may send single commands of a pipeline again.
 func (c copier) copySmall(ctx context.Context, keys []*key) (rest []*key) {
-	read := c.readSmall
-	if c.fromFiles {
-		read = c.readStoredSmall
-	}
 	var copies []smallCopy
-	for _, s := range read(ctx, keys) {
+	for _, s := range c.readSmall(ctx, keys) {
 		if len(s.items) == 0 || len(s.items) > pageSize || command(s.items).size() > pageBytes {
 			rest = append(rest, s.key)
 		} else {
