@@ -167,7 +167,7 @@ func (r restore) nameKey(ctx context.Context, cut backup.Cut, c *comparison, m m
 			return nil
 		}
 		if rec.DB == kv.FunctionDB {
-			return errOtherFunctions
+			return errors.New("the cluster's libraries of functions differ from the backup: run FLUSHALL and FUNCTION FLUSH, and restore again")
 		}
 		why := "is not in the backup"
 		if m.inBackup {
@@ -233,6 +233,9 @@ func (r restore) load(ctx context.Context, from int) error {
 	}
 	if err == nil {
 		err = r.checkpoint(ctx, len(r.files))
+	}
+	if err == nil {
+		err = r.checkCaches(nil) // One may have been set meanwhile.
 	}
 	if err == nil {
 		err = r.restoreOtherSettings(ctx, true)

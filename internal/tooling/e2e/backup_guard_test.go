@@ -52,10 +52,13 @@ func TestRestoreRefusesWrites(t *testing.T) {
 	for _, args := range [][]any{
 		{"INCR", "orders"}, {"DEL", "k1"}, {"MSET", "session:1", "v", "k1", "v"},
 		{"EVAL", "return redis.pcall('INCR', KEYS[1])", 1, "orders"}, {"FUNCTION", "DELETE", "lib"},
+		{"FLUSHDB"}, {"EVAL", "redis.pcall('FLUSHDB')", 0}, {"FUNCTION", "FLUSH"},
 	} {
 		must(t, refused(client.Do(t.Context(), args...).Err()))
 	}
 	_, err := client.TxPipelined(t.Context(), func(tx redis.Pipeliner) error { return tx.Incr(t.Context(), "orders").Err() })
+	must(t, refused(err))
+	_, err = client.TxPipelined(t.Context(), func(tx redis.Pipeliner) error { return tx.FlushDB(t.Context()).Err() })
 	must(t, refused(err))
 	repliesTo(t, other, "SET session:1 own", "GET k1")
 	expectCLI(t, other, 3, "is unfinished", "status", "--check")

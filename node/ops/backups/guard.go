@@ -26,6 +26,7 @@ const (
 // guard keeps clients' writes out of an unfinished restore. The nodes are told when it begins.
 // Only the marker says that it has ended, so a node that misses that news opens all the same.
 type guard struct {
+	marker kv.Key
 	restored glob.Filter
 	failedAt atomic.Pointer[time.Time] // the last read of the marker that got no answer
 }
@@ -37,28 +38,31 @@ func (s *Service) setGuard() {
 		s.guard.Store(nil)
 		return
 	}
-	g := new(guard)
+	g := &guard{marker: kv.Key{DB: backup.MarkerDB, Name: backup.MarkerPrefix + known.Restore}}
 	if known.Excluded != "" {
 		g.restored.Exclude = strings.Split(known.Excluded, patternSeparator)
 	}
 	s.guard.Store(g)
 }
 
-// Restoring says whether an unfinished restore bars a client's write. The zero command stands for
-// a change of the libraries.
-func (s *Service) Restoring(cmd kv.Command) bool {
+// Restoring returns the marker of an unfinished restore that bars a client's write, or nil.
+// The zero command stands for a write that names no keys.
+func (s *Service) Restoring(cmd kv.Command) *kv.Key {
 	g := s.guard.Load()
 	if g == nil || len(cmd.Args) > 0 && !slices.ContainsFunc(cmd.AllKeys(), g.covers) {
-		return false
+		return nil
 	}
 	if failed := g.failedAt.Load(); failed != nil && time.Since(*failed) < markerTimeout {
-		return true // A pipeline waits once, and not for each of its writes.
+		return &g.marker // A pipeline waits once, and not for each of its writes.
 	}
 	id, err := s.checkRestore(context.Background())
 	if err != nil {
 		g.failedAt.Store(new(time.Now()))
 	}
-	return id != ""
+	if id == "" {
+		return nil
+	}
+	return &g.marker
 }
 
 // covers leaves out the marker, so that a client can give up the restore by deleting it.

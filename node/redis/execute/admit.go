@@ -82,7 +82,7 @@ func (g gate) find(args [][]byte, inMulti bool) (cmd *command.Command, err error
 	} else if !fits {
 		return target, errors.New("ERR wrong number of arguments for '" + target.FullName + "' command")
 	}
-	return target, cmp.Or(g.available(cmd), g.available(target), g.checkSubscribed(target), g.checkLibrariesOpen(target))
+	return target, cmp.Or(g.available(cmd), g.available(target), g.checkSubscribed(target))
 }
 
 // crossProtocol says that a browser was made to speak to this port.
@@ -131,21 +131,18 @@ func (g gate) parse(db uint8, cmd *command.Command, args [][]byte) (kv.Command, 
 
 // checkKeysOpen refuses a write that a restore would overwrite, or mix with the backup.
 func (g gate) checkKeysOpen(data kv.Command) error {
-	if restoring := g.config.Restoring; restoring != nil && data.IsWrite() && restoring(data) {
+	if data.IsWrite() && g.config.restoreMarker(data) != nil {
 		return errRestoring
 	}
 	return nil
 }
 
-// checkLibrariesOpen is checkKeysOpen for the libraries. Flushes pass, since they give a restore up.
-func (g gate) checkLibrariesOpen(cmd *command.Command) error {
-	switch cmd.FullName {
-	case "function|load", "function|delete", "function|restore":
-		if restoring := g.config.Restoring; restoring != nil && restoring(kv.Command{}) {
-			return errRestoring
-		}
+// restoreMarker returns the key of an unfinished restore that bars a write, or nil.
+func (config *Config) restoreMarker(write kv.Command) *kv.Key {
+	if config.Restoring == nil {
+		return nil
 	}
-	return nil
+	return config.Restoring(write)
 }
 
 // parseInTx is parse for a command of a transaction or a script.

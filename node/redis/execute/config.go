@@ -44,7 +44,7 @@ type Config struct {
 	Keys           func() shard.Map       // has no shards until the node knows them
 	OnceWindow     time.Duration
 	Standby        func() bool           // optional
-	Restoring      func(kv.Command) bool // optional
+	Restoring      func(kv.Command) *kv.Key // optional
 	Users          *acl.Table
 	Waiters        *blocking.Waiters // optional
 	Broker         *pubsub.Broker

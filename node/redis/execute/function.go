@@ -93,6 +93,9 @@ func (s *scope) fcall(cmd *command.Command, args [][]byte) kv.Reply {
 // changeLibraries runs change in the scope's transaction, or else in one of its own. That
 // declares no key, so that no client is redirected.
 func (s *scope) changeLibraries(done kv.Reply, change func(*scope) error) kv.Reply {
+	if s.conn.config.restoreMarker(kv.Command{}) != nil {
+		return s.fail(errRestoring)
+	}
 	var refusal error
 	if s.tx != nil {
 		refusal = change(s)

@@ -215,6 +215,9 @@ func (s *scope) flush(mode [][]byte, all bool) kv.Reply {
 	if !isFlushMode(mode) {
 		return reply.Syntax
 	}
+	if !all && s.conn.config.restoreMarker(kv.Command{}) != nil { // FLUSHALL gives the restore up.
+		return s.fail(errRestoring)
+	}
 	var err error
 	if s.tx != nil {
 		err = s.flushInTx(all)

@@ -70,6 +70,13 @@ func (s *session) flush(ctx context.Context, db uint8, all, ordered bool) error 
 	defer func() { s.flushing = false }()
 	s.beginWatch(true)
 	defer s.endWatch()
+	// The marker goes first, or the restore would go on after a flush that has failed halfway.
+	if marker := s.config.restoreMarker(kv.Command{}); marker != nil {
+		del := kv.Command{Op: kv.OpDel, DB: marker.DB, Args: [][]byte{[]byte(marker.Name)}}
+		if p := s.open().Do(ctx, []kv.Command{del}, Options{})[0]; p.Kind == kv.Error {
+			return p.Err()
+		}
+	}
 	return s.open().Flush(ctx, db, all)
 }
 
