@@ -60,7 +60,11 @@ func TestRestoreRefusesWrites(t *testing.T) {
 	must(t, refused(err))
 	_, err = client.TxPipelined(t.Context(), func(tx redis.Pipeliner) error { return tx.FlushDB(t.Context()).Err() })
 	must(t, refused(err))
-	repliesTo(t, other, "SET session:1 own", "GET k1")
+	repliesTo(t, other, "SET session:1 old", "GET k1")
+	wantBackup(t, other, 1, "go on with --exclude 'session:*'", "restore", dir)
+	wantBackup(t, other, 1, "go on with --exclude 'session:*'", "restore", dir, "--exclude", "*")
+	must(t, refused(client.Del(t.Context(), "k1").Err()))
+	must(t, client.Set(t.Context(), "session:1", "own", 0).Err())
 	expectCLI(t, other, 3, "is unfinished", "status", "--check")
 	wantBackup(t, n, 0, "keys: 17,", "restore", dir, "--exclude", "session:*")
 	if err := <-popped; err != nil { // It may also have woken after the restore.

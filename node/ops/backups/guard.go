@@ -26,7 +26,7 @@ const (
 // guard keeps clients' writes out of an unfinished restore. The nodes are told when it begins.
 // Only the marker says that it has ended, so a node that misses that news opens all the same.
 type guard struct {
-	marker kv.Key
+	marker   kv.Key
 	restored glob.Filter
 	failedAt atomic.Pointer[time.Time] // the last read of the marker that got no answer
 }
@@ -76,13 +76,30 @@ func (s *Service) announceRestore(ctx context.Context, req backup.MarkerRequest)
 	news := history{Restore: req.Backup}
 	if s.cfg.Net.Version() >= version.GuardedRestores {
 		news.Guarded = true
-		news.Excluded = strings.Join(req.Exclude, patternSeparator)
+		news.Excluded = joinPatterns(req.Exclude)
 	}
 	nodes := s.answering()
 	if told := s.tell(ctx, nodes, news); news.Guarded && len(told) < len(nodes) {
 		return api.Unavailable("a node has not confirmed that it refuses writes during the restore: see `shardkv status`")
 	}
 	return nil
+}
+
+func joinPatterns(patterns []string) string {
+	return strings.Join(slices.Sorted(slices.Values(patterns)), patternSeparator)
+}
+
+// checkSameExclusions keeps a second run from changing which keys belong to the clients.
+func (s *Service) checkSameExclusions(req backup.MarkerRequest) error {
+	known := s.known()
+	if !known.Guarded || known.Restore != req.Backup || known.Excluded == joinPatterns(req.Exclude) {
+		return nil
+	}
+	flags := "no --exclude"
+	if known.Excluded != "" {
+		flags = "--exclude '" + strings.ReplaceAll(known.Excluded, patternSeparator, "' --exclude '") + "'"
+	}
+	return api.Refused("the unfinished restore of this backup has other exclusions, and nothing was changed: go on with %s", flags)
 }
 
 // CatchUp learns of a restore that has begun while this node was away.

@@ -102,7 +102,9 @@ func (s *Service) inRuns(ctx context.Context, records []byte, fn func([]backup.R
 // Marker changes the marker of a restore, and returns it as it is then.
 func (s *Service) Marker(ctx context.Context, req backup.MarkerRequest) (backup.Marker, error) {
 	m, err := s.marker(ctx, req)
-	if m.Exists && req.Op != backup.GetMarker {
+	if m.Exists && req.Op == backup.GetMarker {
+		err = s.checkSameExclusions(req)
+	} else if m.Exists {
 		err = s.announceRestore(ctx, req) // An update reaches the nodes that have come back.
 	}
 	if err == nil && req.Op == backup.DeleteMarker {
