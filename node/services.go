@@ -11,6 +11,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/adminapi"
 	"shardkv/internal/changes"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
@@ -107,9 +108,16 @@ func (n *Node) openBackups(context.Context) error {
 		Users:     n.storedUsers,
 		Notify:    n.notify,
 		Caches:    n.caches,
+		Wrote:     n.countWrite,
 		SpareDisk: func() int64 { return n.disk.State().Free - n.disk.Threshold() },
 	})
 	return n.metrics.Registry.Register(n.backups)
+}
+
+func (n *Node) countWrite(cmd kv.Command) {
+	if n.started.Load() { // The client port opens last.
+		n.redis.CountWrite(cmd)
+	}
 }
 
 func (n *Node) openDiagnostics(context.Context) error {

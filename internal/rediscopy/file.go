@@ -59,7 +59,7 @@ func connectFile(ctx context.Context, source Files, o Options) (*fileLink, error
 		return nil, err
 	}
 	l := &fileLink{
-		link:   &link{Options: o, dst: dst, copiers: map[int]copier{}, writes: newWritePoller(dst)},
+		link:   &link{Options: o, dst: dst, copiers: map[int]copier{}, writes: newWritePoller(dst, o.Filter)},
 		source: source, databases: map[int]bool{}, names: crc32.NewIEEE(), libraries: libraries{},
 	}
 	for _, path := range source.Paths {

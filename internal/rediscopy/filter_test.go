@@ -3,6 +3,7 @@
 package rediscopy
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -62,13 +63,25 @@ func TestFollowFilterAgainstRedis(t *testing.T) {
 	o.Filter = glob.Filter{Match: []string{"user:*", "session:*"}, Exclude: []string{"session:*"}}
 	run(t, src, "set user:1 v", "set session:1 v", "set session:2 v")
 	defer keepWriting(t, src)() // These keys do not keep it from catching up.
+	o.StateFile = filepath.Join(t.TempDir(), "state")
+	run(t, dst, "set session:0 own")
 	f := startFollowing(t, o)
 	f.awaitRound()
-	run(t, dst, "set session:1 own")
+	run(t, dst, "set session:1 own", "eval return(redis.call('set',KEYS[1],'new')) 1 session:1")
 	run(t, src, "del user:1 session:1", "set user:2 v", "set session:3 v")
-	if r := f.finish(); !slices.Equal(r.Warnings, []string{warnOtherWriter}) {
+	if r := f.finish(); len(r.Warnings) > 0 {
 		t.Error(r)
 	}
+	wantKeys(t, dst, "session:0", "session:1", "user:2")
+
+	// It resumes after a write to a key that it leaves out, and stops at one to a key that it copies.
+	run(t, dst, "del session:0")
+	f = startFollowing(t, o)
+	f.awaitRound()
+	run(t, dst, "eval return(redis.call('set','user:2','live')) 0")
+	run(t, src, "del user:2")
+	wantError(t, f.awaitEnd(), "another client has written")
+	wantError(t, startFollowing(t, o).awaitEnd(), "another client has written")
 	wantKeys(t, dst, "session:1", "user:2")
 }
 

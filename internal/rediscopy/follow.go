@@ -121,9 +121,6 @@ func (f *follower) runSession(ctx context.Context) (scanned bool, err error) {
 	f.result.Skipped, f.result.Warnings = int64(len(s.skipped))+s.moreSkipped, l.warnings(s.last)
 	f.result.Warnings = append(f.result.Warnings, l.warnClusterMode()...)
 	f.result.Warnings = append(f.result.Warnings, l.warnNotifications(ctx)...)
-	if f.owner.Written {
-		f.result.Warnings = append(f.result.Warnings, warnOtherWriter)
-	}
 	f.functions.count(&f.result)
 	return true, nil
 }

@@ -65,7 +65,7 @@ func connect(ctx context.Context, o Options, export bool) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &link{Options: o, src: r, dst: s, redis: r.open(0, noLimit), copiers: map[int]copier{}, writes: newWritePoller(s)}
+	l := &link{Options: o, src: r, dst: s, redis: r.open(0, noLimit), copiers: map[int]copier{}, writes: newWritePoller(s, o.Filter)}
 	if export {
 		l.src, l.dst = s, r
 	}
@@ -167,14 +167,14 @@ func (l *link) scanShardkv(ctx context.Context, s *server, visit visitor) error 
 	return l.eachDatabase(ctx, s, func(node client, db int) error { return node.scan(ctx, "", l.pagesOf(ctx, db, visit)) })
 }
 
-// exampleKeys returns one key for each database of the destination that has any, whatever the filter says.
+// exampleKeys returns one key for each database of the destination that has any which the filter keeps.
 func (l *link) exampleKeys(ctx context.Context) (map[int]string, error) {
 	examples := map[int]string{}
 	return examples, l.eachDatabase(ctx, l.dst, func(node client, db int) error {
-		err := node.scan(ctx, "", func(names []string) error {
+		err := node.scan(ctx, "", l.pagesOf(ctx, db, func(_ copier, names []string) error {
 			examples[db] = names[0]
 			return errFound
-		})
+		}))
 		if errors.Is(err, errFound) {
 			return nil
 		}

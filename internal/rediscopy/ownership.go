@@ -26,7 +26,7 @@ var (
 	errCopyFlushed = errors.New("shardkv has been flushed")
 )
 
-// ownership says that the keys in some databases are a copy of one source, so that an import may
+// ownership says that the keys in some databases, as far as the filter keeps them, are a copy of one source, so that an import may
 // overwrite and delete them. It ends when another client writes there, or when the source loses data.
 // It is kept in a file, since a key would spoil an exact copy.
 type ownership struct {
@@ -129,7 +129,7 @@ func (o *ownership) noteWrites(counts map[string]writeCount) {
 			before = writeCount{}
 		}
 		if known { // The first counts of a node may be older than the copy.
-			o.Written = o.Written || now.Writes > before.Writes
+			o.Written = o.Written || now.Writes != before.Writes
 			o.Flushed = o.Flushed || now.Flushes > before.Flushes
 		}
 	}

@@ -53,7 +53,7 @@ func (s *session) verify(ctx context.Context) error {
 	switch {
 	case s.owner.Flushed:
 		return errCopyFlushed
-	case s.owner.Written && s.Filter.IsZero(): // Others may write the keys that a filter leaves out.
+	case s.owner.Written:
 		return errOtherWriter
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"shardkv/internal/base/glob"
 )
 
 const (
@@ -44,6 +46,7 @@ func (r writeReports) sum(wanted func(db int) bool) map[string]writeCount {
 // writePoller reads INFO writes from all nodes. It keeps its connections, since Follow asks before each write.
 type writePoller struct {
 	server *server
+	ask    command
 	nodes  map[string]*polledNode // by address
 }
 
@@ -52,9 +55,17 @@ type polledNode struct {
 	failed time.Time
 }
 
-func newWritePoller(s *server) *writePoller {
+// newWritePoller has the nodes leave out the writes to keys that the filter does not keep.
+func newWritePoller(s *server, keys glob.Filter) *writePoller {
+	ask := command{"info", "server", "writes"}
+	for _, pattern := range keys.Match {
+		ask = append(ask, "match:"+pattern)
+	}
+	for _, pattern := range keys.Exclude {
+		ask = append(ask, "exclude:"+pattern)
+	}
 	seed := &polledNode{client: s.openNode(s.Addr, 0, noLimit)}
-	return &writePoller{server: s, nodes: map[string]*polledNode{s.Addr: seed}}
+	return &writePoller{server: s, ask: ask, nodes: map[string]*polledNode{s.Addr: seed}}
 }
 
 func (p *writePoller) close() {
@@ -65,7 +76,7 @@ func (p *writePoller) close() {
 
 // poll leaves out the nodes that do not answer or do not count, and says whether there are none.
 func (p *writePoller) poll(ctx context.Context) (reports writeReports, complete bool) {
-	first := p.nodes[p.server.Addr].writes(ctx)
+	first := p.nodes[p.server.Addr].writes(ctx, p.ask)
 	if first == nil {
 		return nil, false
 	}
@@ -80,7 +91,7 @@ func (p *writePoller) poll(ctx context.Context) (reports writeReports, complete 
 			continue
 		}
 		wg.Go(func() {
-			infos[i] = node.writes(ctx)
+			infos[i] = node.writes(ctx, p.ask)
 			if infos[i] == nil {
 				node.failed = time.Now()
 			}
@@ -106,8 +117,8 @@ func (p *writePoller) node(addr string) *polledNode {
 }
 
 // writes returns nil if the node does not give that section.
-func (n *polledNode) writes(ctx context.Context) fields {
-	text, err := n.do(ctx, "info", "server", "writes").Text()
+func (n *polledNode) writes(ctx context.Context, ask command) fields {
+	text, err := n.do(ctx, ask...).Text()
 	if err != nil || !strings.Contains(text, "# Writes") {
 		return nil
 	}

@@ -3,7 +3,9 @@
 package e2e
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -63,4 +65,20 @@ func TestRestoreLeavesOutExcludedKeys(t *testing.T) {
 	wantBackup(t, n, 2, "--exclude: want a pattern", "restore", dir, "--exclude", "")
 	wantBackup(t, n, 2, "leave out --exclude", "restore", dir, "--exclude", "a", "--functions")
 	wantBackup(t, n, 2, "leave out --exclude", "restore", dir, "--exclude", "a", "--settings-only")
+}
+
+// If this fails, an import that resumes overwrites restored keys.
+func TestRestoreCountsAsAWrite(t *testing.T) {
+	t.Parallel()
+	n, dir := emptyNode(t, 4, 1), t.TempDir()
+	repliesTo(t, n, "SET k v")
+	wantBackup(t, n, 0, "", "create", dir)
+	for flags, want := range map[string]bool{"": true, "--match k": true, "--match k --dry-run": false} {
+		repliesTo(t, n, "FLUSHALL")
+		before := fmt.Sprint(repliesTo(t, n, "INFO writes"))
+		wantBackup(t, n, 0, "", append([]string{"restore", dir}, strings.Fields(flags)...)...)
+		if counted := fmt.Sprint(repliesTo(t, n, "INFO writes")) != before; counted != want {
+			t.Errorf("with %q, counted is %v", flags, counted)
+		}
+	}
 }

@@ -52,6 +52,7 @@ func (s *Service) RestoreKeys(ctx context.Context, body io.Reader, size int64) (
 	if err != nil {
 		return backup.KeysAnswer{}, api.Invalid("malformed request: %v", err)
 	}
+	t.wrote = s.cfg.Wrote
 	conn := s.cfg.Router.Conn()
 	defer conn.Close()
 	err = t.run(budget.With(ctx, work), conn)
@@ -85,6 +86,7 @@ type keysTxn struct {
 	keys     [][]backup.Record
 	outcomes []backup.Outcome
 	excluded []bool // the key's outcome is final, and later runs skip it
+	wrote    func(kv.Command)
 }
 
 func readKeysTxn(data []byte) (*keysTxn, error) {
@@ -161,6 +163,9 @@ func (t *keysTxn) load(tx coordinator.Tx, records []backup.Record) (backup.Outco
 		cmd, err := rec.LoadCommand(i == 0)
 		if err != nil {
 			return "", err
+		}
+		if !t.DryRun {
+			t.wrote(cmd)
 		}
 		reply, err := tx.Exec(cmd)
 		if err != nil || reply.Kind == kv.Error {

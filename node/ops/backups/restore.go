@@ -30,6 +30,7 @@ func (s *Service) Load(ctx context.Context, records []byte) (struct{}, error) {
 			if err != nil {
 				return err
 			}
+			s.cfg.Wrote(cmd)
 			if rec.Offset > 0 && s.mayBeEvicted(rec) {
 				if rec.EarlierExpiry != 0 {
 					if err := s.continueHash(ctx, rec, cmd); err != nil {

@@ -17,6 +17,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/backup"
 	"shardkv/internal/base/pins"
+	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/access/users"
@@ -59,6 +60,7 @@ type Config struct {
 	Users  *users.Service
 	Notify *notify.Service
 	Caches *caches.Service
+	Wrote  func(kv.Command) // is told of each write of a restore, which an import must not undo
 
 	Cluster   func() string // its id
 	SpareDisk func() int64  // the bytes that may be used before the disk is short

@@ -80,6 +80,7 @@ func StandIn(user *acl.User) *Client {
 	c := new(Client)
 	c.Login.Store(acl.LoginAs(user))
 	c.Tracker.Store(untracked)
+	c.label.Store(&Label{})
 	return c
 }
 

@@ -145,9 +145,12 @@ func (config *Config) restoreMarker(write kv.Command) *kv.Key {
 	return config.Restoring(write)
 }
 
-// parseInTx is parse for a command of a transaction or a script.
+// parseInTx is parse for a command of a transaction or a script. Only here are the keys of its write known.
 func (g gate) parseInTx(db uint8, cmd *command.Command, args [][]byte) (kv.Command, error) {
 	data, err := g.parse(db, cmd, args)
+	if err == nil {
+		g.config.Node.Stats.CountWrites(g.client.Label().Name, data)
+	}
 	return data, cmp.Or(err, data.CheckTxKeys())
 }
 

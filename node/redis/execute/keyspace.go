@@ -225,6 +225,7 @@ func (s *scope) flush(mode [][]byte, all bool) kv.Reply {
 		err = s.conn.session.flush(s.ctx, s.db, all, s.conn.options().Ordered)
 		s.conn.config.Tracking.Flushed()
 	}
+	s.conn.config.Node.Stats.CountFlush(s.db, all)
 	if err != nil {
 		return s.fail(err)
 	}

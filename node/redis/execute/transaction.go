@@ -115,7 +115,7 @@ func (c *conn) deliver(k *call, took time.Duration) {
 		if queued := &queue[i]; transactional(queued.cmd) {
 			c.audit(queued.cmd)
 			c.audit(queued.audits...)
-			c.stats.RanInExec(c.client, queued.cmd, queued.reply, took/time.Duration(len(queue)))
+			c.stats.RanInExec(queued.cmd, queued.reply, took/time.Duration(len(queue)))
 			c.answer(queued.reply)
 			queued.outcome = outcome{} // its memory has been given back
 		} else {

@@ -89,7 +89,7 @@ func (s *Stats) Rejected(cmd *command.Command) { s.commands[cmd.FullName].reject
 // RanData counts commands on data that were executed together, and logs them if
 // that was slow. A run of one command updates the shared counters once.
 func (s *Stats) RanData(c *clients.Client, cmds []kv.Command, replies []kv.Reply, took time.Duration) {
-	s.countDataWrites(c, cmds)
+	s.CountWrites(c.Label().Name, cmds...)
 	run := 0
 	for i, cmd := range cmds {
 		s.metrics.ops[cmd.Op].Observe(took.Seconds())
@@ -111,7 +111,7 @@ func (s *Stats) RanData(c *clients.Client, cmds []kv.Command, replies []kv.Reply
 
 // Ran counts a command that the node answered itself, and logs it if it was slow.
 func (s *Stats) Ran(c *clients.Client, cmd *command.Command, args [][]byte, p kv.Reply, took time.Duration) {
-	s.RanInExec(c, cmd, p, took)
+	s.RanInExec(cmd, p, took)
 	s.metrics.local[cmd.FullName].Observe(took.Seconds())
 	if s.slow.Slow(took) {
 		s.slow.Add(s.slowCall(c, took), string(args[0]), redact(cmd, args[1:]))
@@ -119,8 +119,7 @@ func (s *Stats) Ran(c *clients.Client, cmd *command.Command, args [][]byte, p kv
 }
 
 // RanInExec counts a queued command. The slow log and the histogram show its EXEC.
-func (s *Stats) RanInExec(c *clients.Client, cmd *command.Command, p kv.Reply, took time.Duration) {
-	s.countWrite(c, cmd)
+func (s *Stats) RanInExec(cmd *command.Command, p kv.Reply, took time.Duration) {
 	stats := s.commands[cmd.FullName]
 	if stats.add(1, took); p.Kind == kv.Error {
 		stats.failed.Add(1)
