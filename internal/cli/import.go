@@ -45,7 +45,7 @@ func (c *command) importRedis() *ucli.Command {
 			&ucli.IntFlag{Name: "db", Value: -1, DefaultText: "all", Usage: "read only database `N` of a file"},
 			&ucli.BoolFlag{Name: "follow", Usage: "copy into empty databases, then copy changes and deletions until Ctrl-C"},
 			&ucli.BoolFlag{Name: "replace", Usage: "accept databases with keys: those of the same name are replaced, the others stay"},
-			&ucli.BoolFlag{Name: "force", Usage: "succeed although a cache has evicted imported keys that have no expiry"},
+			&ucli.BoolFlag{Name: "force", Usage: "succeed although libraries or the expiry of hash fields are left out, or a cache has evicted keys that have no expiry"},
 			&ucli.BoolFlag{Name: "check", Usage: "write nothing and name the keys that differ; exit status 1 if any does"},
 			instanceRoleFlag()),
 		Before: arity(1, -1),
@@ -73,7 +73,8 @@ func (c *command) exportRedis() *ucli.Command {
 		Description: "Without /DB, all databases are copied.\n" +
 			"SHARDKV_DESTINATION_PASSWORD keeps the destination's password off the command line.",
 		Flags: append(redisFlags("destination"),
-			&ucli.BoolFlag{Name: "replace", Usage: "accept a destination with keys: those of the same name are replaced, the others stay"}),
+			&ucli.BoolFlag{Name: "replace", Usage: "accept a destination with keys: those of the same name are replaced, the others stay"},
+			&ucli.BoolFlag{Name: "force", Usage: "succeed although libraries or the expiry of hash fields are left out"}),
 		Before: arity(1, 1),
 		Action: func(ctx context.Context, cmd *ucli.Command) error {
 			return c.withRedis(ctx, cmd, "destination", (*copyRun).export)
@@ -300,12 +301,17 @@ func (r *copyRun) finish(result rediscopy.Result, err error) error {
 		rediscopy.Result
 		Keys []problemKey `json:"skipped_keys"`
 	}{result, r.problems})
-	if err == nil && result.Skipped > 0 {
+	switch {
+	case err != nil:
+		return err
+	case result.Skipped > 0:
 		return fmt.Errorf("%s of %s keys could not be copied: see the reasons above", number(result.Skipped), number(result.Copied+result.Skipped))
-	} else if err == nil && result.SkippedLibraries > 0 {
+	case result.SkippedLibraries > 0:
 		return errors.New("libraries of functions could not be copied: see the reasons above")
+	case result.Lossy && !r.cmd.Bool("force"):
+		return errors.New("the keys are copied, but libraries or the expiry of hash fields are left out: mend what the warning names and copy again, or add --force to accept that")
 	}
-	return err
+	return nil
 }
 
 func (r *copyRun) print(warnings []string, text string, object any) error {

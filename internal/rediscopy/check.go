@@ -3,6 +3,7 @@ package rediscopy
 import (
 	"context"
 	"fmt"
+	"slices"
 )
 
 // Comparison counts the keys of both sides. One that SCAN returns twice counts twice.
@@ -59,9 +60,8 @@ func Check(ctx context.Context, o Options) (r Comparison, err error) {
 	if err != nil {
 		return r, fmt.Errorf("%w; the check is incomplete: run it again", err)
 	}
-	r.Warnings = append(l.warnings(after), warnHiddenKeys(ctx, l.dst)...)
-	r.Warnings = append(r.Warnings, l.warnNotifications(ctx)...)
-	if l.dst.metFieldTimes.Load() && l.src.noFieldTimes.Load() {
+	r.Warnings = slices.Concat(after.warnSlotsHidden(), warnHiddenKeys(ctx, l.dst), l.warnNotifications(ctx))
+	if l.missesFieldTimes(after) || l.dst.metFieldTimes.Load() && l.src.noFieldTimes.Load() {
 		r.Warnings = append(r.Warnings, warnUncomparedTTLs)
 	}
 	if after.written(ctx, before) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 )
 
 const (
@@ -24,6 +25,7 @@ type Result struct {
 	Deleted  int64    `json:"deleted,omitempty"` // from the destination, by Follow or a resumed Import
 	Warnings []string `json:"warnings,omitempty"`
 
+	Lossy   bool         `json:"-"` // a warning says that libraries or the expiry of fields are left out
 	Lasting map[int]bool `json:"-"` // the databases that have got a key without an expiry
 
 	Libraries        int `json:"libraries,omitempty"` // of functions, that the destination now has too
@@ -39,6 +41,12 @@ func (r *Result) countCopied(db int, k *key) {
 		r.Lasting = map[int]bool{}
 	}
 	r.Lasting[db] = true
+}
+
+// warnOfLoss adds a warning that must not pass for a success.
+func (r *Result) warnOfLoss(line string) {
+	r.Warnings = append(r.Warnings, line)
+	r.Lossy = true
 }
 
 // Import copies every key and library of Redis. Skipped keys are not an error. With an error, the
@@ -82,15 +90,21 @@ func Import(ctx context.Context, o Options) (r Result, err error) {
 	if err != nil {
 		return r, fmt.Errorf("%w; the import is incomplete: run it again", err)
 	}
-	r.Warnings = l.warnings(after)
-	r.Warnings = append(r.Warnings, l.warnClusterMode()...)
-	r.Warnings = append(r.Warnings, l.warnNotifications(ctx)...)
+	l.reviewImport(ctx, after, &r)
 	functions.count(&r)
 	l.endImport(ctx, owner, &r)
 	if after.written(ctx, before) || after.evicted(before) > 0 {
 		r.Warnings = append(r.Warnings, warnWritten)
 	}
 	return r, nil
+}
+
+// reviewImport says what the copy of a surveyed source leaves out, or may have.
+func (l *link) reviewImport(ctx context.Context, source survey, r *Result) {
+	r.Warnings = slices.Concat(source.warnSlotsHidden(), l.warnClusterMode(), l.warnNotifications(ctx))
+	if l.missesFieldTimes(source) {
+		r.warnOfLoss(warnFieldTTLs)
+	}
 }
 
 // importOwnership returns nil with Replace, which needs none.
@@ -122,7 +136,7 @@ func (l *link) endImport(ctx context.Context, owner *ownership, r *Result) {
 	if owner.Written || owner.Flushed {
 		r.Warnings = append(r.Warnings, warnOtherWriter)
 	}
-	if r.Skipped+int64(r.SkippedLibraries) == 0 {
+	if r.Skipped+int64(r.SkippedLibraries) == 0 && !r.Lossy {
 		owner.release()
 	}
 }
@@ -185,9 +199,12 @@ func Export(ctx context.Context, o Options) (r Result, err error) {
 	if err != nil {
 		return r, fmt.Errorf("%w; the export is incomplete: run it again with --replace", err)
 	}
-	r.Warnings = append(warnHiddenKeys(ctx, l.src), l.warnUnsetTimes()...)
+	r.Warnings = warnHiddenKeys(ctx, l.src)
+	if l.dst.noFieldTimes.Load() { // It was asked only about fields that expire.
+		r.warnOfLoss(warnFieldTTLs)
+	}
 	if l.src.hidesFieldTimes.Load() {
-		r.Warnings = append(r.Warnings, warnHiddenFieldTTLs)
+		r.warnOfLoss(warnHiddenFieldTTLs)
 	}
 	writesAfter, _ := l.writes.poll(ctx)
 	if !maps.Equal(writesBefore.sum(o.Redis.covers), writesAfter.sum(o.Redis.covers)) {

@@ -124,10 +124,8 @@ func (c copier) compareFieldTimes(ctx context.Context, asks ...command) []error 
 	return outcomes
 }
 
-// warnUnsetTimes follows a copy, in which the destination was asked only about fields that expire.
-func (l *link) warnUnsetTimes() []string {
-	if l.dst.noFieldTimes.Load() {
-		return []string{warnFieldTTLs}
-	}
-	return nil
+// missesFieldTimes says whether the source has fields that expire, and a side has refused the commands for that.
+func (l *link) missesFieldTimes(source survey) bool {
+	timed := source.sum(l.Redis.db, "subexpiry", "keys_with_volatile_items") // Redis's count of such hashes, and Valkey's
+	return timed > 0 && (l.src.noFieldTimes.Load() || l.dst.noFieldTimes.Load())
 }

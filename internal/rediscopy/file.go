@@ -204,7 +204,10 @@ func (source Files) Import(ctx context.Context, o Options) (r Result, err error)
 	if err != nil {
 		return r, fmt.Errorf("%w; the import is incomplete: run it again", err)
 	}
-	r.Warnings = append(l.incomplete, l.warnUnsetTimes()...)
+	r.Warnings = l.incomplete
+	if l.dst.noFieldTimes.Load() { // It was asked only about fields that expire.
+		r.warnOfLoss(warnFieldTTLs)
+	}
 	if l.keys == 0 && source.DB >= 0 && o.Filter.IsZero() {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("the file has no keys in database %d: leave out --db to import all databases", source.DB))
 	}

@@ -135,7 +135,7 @@ func TestFieldTimesAgainstRedis(t *testing.T) {
 	for _, p := range []program{redis8Server, valkeyServer, redisServer} {
 		out := p.start(t)
 		r, err := Export(t.Context(), quietOptions(out, to))
-		if err != nil || r.Copied != 2 || slices.Contains(r.Warnings, warnFieldTTLs) != (p == redisServer) {
+		if err != nil || r.Copied != 2 || slices.Contains(r.Warnings, warnFieldTTLs) != (p == redisServer) || r.Lossy != (p == redisServer) {
 			t.Error(p, r, err)
 		}
 		c, err := Check(t.Context(), quietOptions(out, to))

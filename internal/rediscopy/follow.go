@@ -118,9 +118,8 @@ func (f *follower) runSession(ctx context.Context) (scanned bool, err error) {
 	if err := s.followUntilStop(ctx); err != nil {
 		return true, err
 	}
-	f.result.Skipped, f.result.Warnings = int64(len(s.skipped))+s.moreSkipped, l.warnings(s.last)
-	f.result.Warnings = append(f.result.Warnings, l.warnClusterMode()...)
-	f.result.Warnings = append(f.result.Warnings, l.warnNotifications(ctx)...)
+	f.result.Skipped = int64(len(s.skipped)) + s.moreSkipped
+	l.reviewImport(ctx, s.last, &f.result)
 	f.functions.count(&f.result)
 	return true, nil
 }

@@ -56,18 +56,18 @@ type hiddenLibraries string
 
 func (h hiddenLibraries) Error() string { return string(h) }
 
-// libraries finds none on a server without functions, such as shardkv before cluster version 3.
+// libraries finds none on a server without functions.
 func (c client) libraries(ctx context.Context) (libraries, error) {
 	reply, denial, err := c.function(ctx, "list", "withcode")
 	switch {
 	case err != nil:
 		return nil, err
 	case denial != nil:
-		return nil, c.server.explainDenial(denial)
+		return nil, c.explainDenial(ctx, denial)
 	}
 	list, ok := reply.([]any)
 	if !ok {
-		return nil, c.server.explainDenial(c.server.wrap(errors.New("the reply is not a list")))
+		return nil, c.explainDenial(ctx, c.server.wrap(errors.New("the reply is not a list")))
 	}
 	found := libraries{}
 	for _, item := range list {
@@ -78,14 +78,19 @@ func (c client) libraries(ctx context.Context) (libraries, error) {
 	return found, nil
 }
 
-// explainDenial returns nil if the server refuses FUNCTION LIST because it has no functions.
-func (s *server) explainDenial(denial error) error {
+// explainDenial returns nil if a server that refuses FUNCTION LIST has no libraries. Its INFO may say so,
+// or it may lack the command, which came with Redis 7.
+func (c client) explainDenial(ctx context.Context, denial error) error {
+	text, err := c.do(ctx, "info").Text()
+	count := splitFields(text, "\r\n", ":")["number_of_libraries"]
 	switch {
-	case hasCode(denial, "ERR unknown") && s.info.int("number_of_libraries") == 0, hasCode(denial, "ERR FUNCTION needs"):
+	case err != nil:
+		return err
+	case count == "0", count == "" && (hasCode(denial, "ERR unknown") || c.server.majorVersion() < 7):
 		return nil
 	case hasCode(denial, "NOPERM"):
 		return hiddenLibraries(warnLibraries)
-	case s.isShardkv():
+	case c.server.isShardkv():
 		return denial
 	}
 	return hiddenLibraries("FUNCTION LIST was refused, so libraries of functions are left out: " + denial.Error())
@@ -200,7 +205,7 @@ func (s *session) followLibraries(ctx context.Context) error {
 func (c *libraryCopy) count(r *Result) {
 	r.Libraries, r.SkippedLibraries = max(len(c.source)-len(c.refused), 0), len(c.refused)
 	if c.hidden != "" {
-		r.Warnings = append(r.Warnings, c.hidden.Error())
+		r.warnOfLoss(c.hidden.Error())
 	}
 }
 

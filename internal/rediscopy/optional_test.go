@@ -106,8 +106,12 @@ func TestOptionalCommandsMayBeRefusedAgainstRedis(t *testing.T) {
 		run(t, dst, "flushall")
 		r, err := startFollow(t, o.Redis, to, filepath.Join(t.TempDir(), "state")).stop()
 		want("follow", r.Copied, r.Warnings, err)
+		followed := r
 		r, err = Import(t.Context(), replacing(o))
 		want("import", r.Copied, r.Warnings, err)
+		if !followed.Lossy || !r.Lossy {
+			t.Errorf("with %s, a library is lost in a success", reply)
+		}
 		c, err := Check(t.Context(), o)
 		want("check", c.Compared-c.Different, c.Warnings, err)
 		r, err = Export(t.Context(), replacing(o))
@@ -125,6 +129,12 @@ func TestOptionalCommandsMayBeRefusedAgainstRedis(t *testing.T) {
 		t.Error(r, err)
 	}
 	run(t, src, "fcall f 0", "fcall g 0")
+
+	// A source without libraries loses none.
+	run(t, src, "function flush", "acl setuser default -function")
+	if r, err := Import(t.Context(), replacing(quietOptions(from, to))); err != nil || r.Lossy || len(r.Warnings) > 0 {
+		t.Error(r, err)
+	}
 }
 
 func TestDumpAndRestoreMayBeRefusedAgainstRedis(t *testing.T) {
@@ -160,7 +170,7 @@ func TestExportWarnsOfHiddenFieldTimesAgainstRedis(t *testing.T) {
 	run(t, dial(t, from, 0), "hset h f v")
 	for reply, want := range map[string]bool{"-NOPERM no": true, "-ERR unknown command": false} {
 		r, err := Export(t.Context(), replacing(quietOptions(to, startProxy(t, from, reply, "dump", "hpexpiretime"))))
-		if err != nil || slices.Contains(r.Warnings, warnHiddenFieldTTLs) != want {
+		if err != nil || slices.Contains(r.Warnings, warnHiddenFieldTTLs) != want || r.Lossy != want {
 			t.Errorf("%s: %v, %v", reply, r, err)
 		}
 	}

@@ -274,14 +274,9 @@ func (s survey) sum(db int, counts ...string) (n int64) {
 	return n
 }
 
-// warnings says what the copy of a surveyed source leaves out, or may have.
-func (l *link) warnings(s survey) (lines []string) {
-	timed := s.sum(l.Redis.db, "subexpiry", "keys_with_volatile_items") // Redis's count of such hashes, and Valkey's
-	if timed > 0 && (l.src.noFieldTimes.Load() || l.dst.noFieldTimes.Load()) {
-		lines = append(lines, warnFieldTTLs)
-	}
+func (s survey) warnSlotsHidden() []string {
 	if s.slotsHidden() {
-		lines = append(lines, warnSlots)
+		return []string{warnSlots}
 	}
-	return lines
+	return nil
 }

@@ -178,7 +178,7 @@ func TestValkeyClusterAgainstRedis(t *testing.T) {
 	from := valkeyServer.startCluster(t, args, args)[0].server.Endpoint
 	run(t, dial(t, from, 3), append(numbered(100, "set k%d v"), "hset h f v", "hexpire h 1000 fields 1 f")...)
 	r, err := importWith(t, URL{from, allDatabases}, func() {})
-	if err != nil || r.Copied != 101 || !slices.Equal(r.Warnings, []string{warnFieldTTLs}) {
+	if err != nil || r.Copied != 101 || !r.Lossy || !slices.Equal(r.Warnings, []string{warnFieldTTLs}) {
 		t.Error(r, err)
 	}
 }
