@@ -43,7 +43,7 @@ type Config struct {
 	Families       func() *shard.Families // optional
 	Keys           func() shard.Map       // has no shards until the node knows them
 	OnceWindow     time.Duration
-	Standby        func() bool           // optional
+	Standby        func() bool              // optional
 	Restoring      func(kv.Command) *kv.Key // optional
 	Users          *acl.Table
 	Waiters        *blocking.Waiters // optional
