@@ -25,11 +25,7 @@ func (c *command) followBackup(ctx context.Context, cmd *ucli.Command) error {
 	if schedule.Keep <= 0 {
 		return usagef("--keep %v: want a positive duration, such as 168h for a week", schedule.Keep)
 	}
-	raw, err := asJSON(cmd)
-	if err != nil {
-		return err
-	}
-	o, bar, err := c.storageOptions(cmd)
+	o, bar, raw, err := c.offlineOptions(cmd)
 	if err != nil {
 		return err
 	}

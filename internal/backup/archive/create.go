@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/backup/delta"
 )
 
 // createAttempts is how often a backup begins, if nodes that hold its pins are lost.
@@ -23,12 +24,10 @@ func Create(ctx context.Context, o Options) (Summary, error) {
 		}
 		var m manifest
 		req := backup.CutRequest{Partial: o.Partial, Settings: true, SkipCaches: o.SkipCaches}
-		err := o.withWholeCut(ctx, req, func(cut backup.Cut) error {
-			m = newManifest(cut)
+		err := o.withWholeCut(ctx, req, func(cut *delta.Cut) error {
+			m = newManifest(cut.Cut)
 			o.warnOfSettings(&m)
-			return o.save(ctx, cut, &m, func(ctx context.Context, src backup.Source, fn pageFunc) error {
-				return o.eachPage(ctx, cut, src, fn)
-			})
+			return o.save(ctx, cut.Cut, &m, cut.EachWholePage)
 		})
 		if err == nil {
 			if err = commit(ctx, o.Storage, m); err == nil {

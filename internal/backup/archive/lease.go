@@ -18,6 +18,7 @@ const (
 	leaseTerm      = 12 * time.Second // the holder may write for so long after a renewal began
 	leaseExpiry    = 15 * time.Second // another follower takes a lease that it saw unchanged for so long
 	leasePoll      = time.Second
+	releaseTimeout = 2 * time.Second
 	forcedAttempts = 5 // to take a lease, each of which a renewal may overtake
 
 	leasesDir = "leases/"

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/backup/delta"
 	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
 )
@@ -88,7 +89,7 @@ func (r restore) prepare(ctx context.Context) (from int, err error) {
 	if _, err := r.marker(ctx, backup.CreateMarker, 0); err != nil {
 		return 0, err
 	}
-	err = r.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
+	err = r.withCut(ctx, backup.CutRequest{}, func(cut *delta.Cut) error {
 		from, err = r.resume(ctx, cut, min(marker.Files, len(r.files)))
 		return err
 	})
@@ -133,7 +134,7 @@ func (r restore) advise(err error, marker backup.Marker) error {
 
 // resume checks that the cluster has only the marker and values of the backup. It goes
 // back before the marker if restored keys were deleted since.
-func (r restore) resume(ctx context.Context, cut backup.Cut, from int) (int, error) {
+func (r restore) resume(ctx context.Context, cut *delta.Cut, from int) (int, error) {
 	c := newComparison(r.Keys, cut.Time)
 	defer c.close()
 	err := r.eachWanted(ctx, cut, func(rec backup.Record) error {
@@ -161,8 +162,8 @@ func (r restore) resume(ctx context.Context, cut backup.Cut, from int) (int, err
 }
 
 // nameKey finds the key of a mismatch, and returns the error that names it.
-func (r restore) nameKey(ctx context.Context, cut backup.Cut, c *comparison, m mismatch) error {
-	return r.eachRecord(ctx, cut, func(rec backup.Record) error {
+func (r restore) nameKey(ctx context.Context, cut *delta.Cut, c *comparison, m mismatch) error {
+	return cut.EachRecord(ctx, func(rec backup.Record) error {
 		if c.keyHash(rec) != m.key {
 			return nil
 		}
@@ -181,7 +182,7 @@ func (r restore) nameKey(ctx context.Context, cut backup.Cut, c *comparison, m m
 // requireAtMost counts the keys of all databases in a cut, until they are too many.
 // The cluster may have libraries only if the backup has none.
 func (r restore) requireAtMost(ctx context.Context, keys int64) error {
-	return r.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
+	return r.withCut(ctx, backup.CutRequest{}, func(cut *delta.Cut) error {
 		return r.eachWanted(ctx, cut, func(rec backup.Record) error {
 			if rec.DB == kv.FunctionDB && r.features.Functions {
 				return errOtherFunctions
@@ -197,23 +198,14 @@ func (r restore) requireAtMost(ctx context.Context, keys int64) error {
 	})
 }
 
-// eachWanted is eachRecord without the excluded keys.
-func (r restore) eachWanted(ctx context.Context, cut backup.Cut, fn func(backup.Record) error) error {
-	return r.eachRecord(ctx, cut, func(rec backup.Record) error {
+// eachWanted is EachRecord without the excluded keys.
+func (r restore) eachWanted(ctx context.Context, cut *delta.Cut, fn func(backup.Record) error) error {
+	return cut.EachRecord(ctx, func(rec backup.Record) error {
 		if r.filter != nil && !r.filter(rec.DB, rec.Key) {
 			return nil
 		}
 		return fn(rec)
 	})
-}
-
-func (o Options) eachRecord(ctx context.Context, cut backup.Cut, fn func(backup.Record) error) error {
-	for _, src := range cut.Sources {
-		if err := o.eachPage(ctx, cut, src, func(page backup.Page, _ uint) error { return backup.EachRecord(page.Records, fn) }); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // load stores the records in order, since a key may have several, and removes the marker.

@@ -53,7 +53,7 @@ func (w *Writer) resume(ctx context.Context) error {
 		w.chain.add(&m)
 		files = append(files, m.Files...)
 	}
-	w.parent = &pinnedPoint{manifest: newest, cut: delta.Resume(ctx, w.post, state)}
+	w.parent = &pinnedPoint{manifest: newest, cut: delta.Resume(ctx, w.o.postPatiently, state)}
 	w.resumed = checkChain(ctx, w.o.Storage, files)
 	return nil
 }

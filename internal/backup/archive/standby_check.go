@@ -9,12 +9,13 @@ import (
 	"slices"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/backup/delta"
 	"shardkv/internal/standby"
 )
 
 // CheckStandby compares every key of a standby with the point that it has applied last. Its error names a key that differs.
 func CheckStandby(ctx context.Context, o Options) (checked Summary, err error) {
-	err = o.withStandbyCut(ctx, backup.CutRequest{}, func(cut backup.Cut, own standby.Point) error {
+	err = o.withStandbyCut(ctx, backup.CutRequest{}, func(cut *delta.Cut, own standby.Point) error {
 		checked, err = o.compareWithPoint(ctx, cut, own)
 		return err
 	})
@@ -22,7 +23,7 @@ func CheckStandby(ctx context.Context, o Options) (checked Summary, err error) {
 }
 
 // withWholeCut is withCut that shows no half-applied point if the cluster is a standby.
-func (o Options) withWholeCut(ctx context.Context, req backup.CutRequest, fn func(backup.Cut) error) error {
+func (o Options) withWholeCut(ctx context.Context, req backup.CutRequest, fn func(*delta.Cut) error) error {
 	if req.Partial { // A group that is down would not tell its role.
 		return o.withCut(ctx, req, fn)
 	}
@@ -30,11 +31,11 @@ func (o Options) withWholeCut(ctx context.Context, req backup.CutRequest, fn fun
 	if err != nil || s.Shards.HasWrites() || s.Shards.Newest().Number == 0 { // The cut reports a cluster that does not answer.
 		return o.withCut(ctx, req, fn)
 	}
-	return o.withStandbyCut(ctx, req, func(cut backup.Cut, _ standby.Point) error { return fn(cut) })
+	return o.withStandbyCut(ctx, req, func(cut *delta.Cut, _ standby.Point) error { return fn(cut) })
 }
 
 // withStandbyCut is withCut at an instant when a standby has a whole point.
-func (o Options) withStandbyCut(ctx context.Context, req backup.CutRequest, fn func(backup.Cut, standby.Point) error) error {
+func (o Options) withStandbyCut(ctx context.Context, req backup.CutRequest, fn func(*delta.Cut, standby.Point) error) error {
 	return o.withSite(ctx, func(s *site) error {
 		switch {
 		case s.Shards.HasWrites() || !s.Shards.AnyClosed():
@@ -44,7 +45,7 @@ func (o Options) withStandbyCut(ctx context.Context, req backup.CutRequest, fn f
 		case !s.Shards.Whole():
 			return errApplying
 		}
-		return o.withCut(ctx, req, func(cut backup.Cut) error {
+		return o.withCut(ctx, req, func(cut *delta.Cut) error {
 			after, err := o.readSite(ctx)
 			if err != nil {
 				return err
@@ -59,7 +60,7 @@ func (o Options) withStandbyCut(ctx context.Context, req backup.CutRequest, fn f
 
 var errApplying = Transient{Err: errors.New("the standby is in the middle of a point: try again once `shardkv status` shows little lag")}
 
-func (o Options) compareWithPoint(ctx context.Context, cut backup.Cut, own standby.Point) (Summary, error) {
+func (o Options) compareWithPoint(ctx context.Context, cut *delta.Cut, own standby.Point) (Summary, error) {
 	points, err := List(ctx, o)
 	if err != nil {
 		return Summary{}, err
@@ -77,7 +78,7 @@ func (o Options) compareWithPoint(ctx context.Context, cut backup.Cut, own stand
 	defer c.close()
 	// The hash of a key takes the place of a file's index, so that join returns one that the cluster lacks.
 	name := func(rec backup.Record) int64 { return int64(c.keyHash(rec) >> 2) }
-	err = o.eachRecord(ctx, cut, func(rec backup.Record) error {
+	err = cut.EachRecord(ctx, func(rec backup.Record) error {
 		if rec.LastExpiry() <= c.now {
 			c.skip(rec)
 			return nil
@@ -98,7 +99,7 @@ func (o Options) compareWithPoint(ctx context.Context, cut backup.Cut, own stand
 	}
 	lacking, err := c.join(ctx, math.MaxInt)
 	if wrong, ok := errors.AsType[mismatch](err); ok {
-		err = o.eachRecord(ctx, cut, reportKey(func(rec backup.Record) bool { return c.keyHash(rec) == wrong.key }))
+		err = cut.EachRecord(ctx, reportKey(func(rec backup.Record) bool { return c.keyHash(rec) == wrong.key }))
 		return Summary{}, cmp.Or(err, error(wrong))
 	}
 	if err == nil && lacking != math.MaxInt {

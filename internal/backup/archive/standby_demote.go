@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/backup/delta"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/standby"
 )
@@ -86,8 +87,8 @@ func (s *site) demote(ctx context.Context, discard bool) error {
 }
 
 func (o Options) isEmpty(ctx context.Context) (bool, error) {
-	err := o.withCut(ctx, backup.CutRequest{}, func(cut backup.Cut) error {
-		return o.eachRecord(ctx, cut, func(backup.Record) error { return errOtherKeys })
+	err := o.withCut(ctx, backup.CutRequest{}, func(cut *delta.Cut) error {
+		return cut.EachRecord(ctx, func(backup.Record) error { return errOtherKeys })
 	})
 	if err == errOtherKeys {
 		return false, nil

@@ -155,7 +155,7 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 	if !full && w.parentIsStored(ctx) {
 		parent = w.parent.cut
 	}
-	cut, err := delta.Pin(ctx, w.post, w.o.SkipCaches)
+	cut, err := delta.Pin(ctx, w.o.postPatiently, w.o.SkipCaches)
 	if err != nil {
 		return nil, err
 	}
@@ -165,10 +165,6 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 		return nil, err
 	}
 	return &pinnedPoint{m, cut, time.Now()}, nil
-}
-
-func (w *Writer) post(ctx context.Context, path string, in, out any) error {
-	return w.o.retry(ctx, pageTimeout, path, in, out)
 }
 
 // parentIsStored notices a destination that has lost files, or was rolled back to a copy.

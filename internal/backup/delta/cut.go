@@ -1,4 +1,4 @@
-// Package delta is the client of a cluster's lasting cuts. It keeps a cut pinned, and fetches what
+// Package delta is the client of a cluster's cuts. It keeps a cut pinned, and fetches all of it or what
 // differs from an earlier one. It knows nothing of how restore points are stored.
 package delta
 
@@ -131,10 +131,21 @@ func (c *Cut) EachPage(ctx context.Context, parent *Cut, src backup.Source, fn f
 	return nil
 }
 
-// EachWholePage is EachPage without a parent, for a cut that is fetched already. It leaves
-// the results of that as they are, so the cut may be a parent meanwhile.
+// EachWholePage is EachPage without a parent. It leaves the results of EachPage as they are,
+// so the cut may be a parent meanwhile.
 func (c *Cut) EachWholePage(ctx context.Context, src backup.Source, fn func(page backup.Page, shards uint) error) error {
 	return c.read(ctx, nil, src, fn)
+}
+
+// EachRecord calls fn with the records of all sources.
+func (c *Cut) EachRecord(ctx context.Context, fn func(backup.Record) error) error {
+	for _, src := range c.Sources {
+		err := c.EachWholePage(ctx, src, func(page backup.Page, _ uint) error { return backup.EachRecord(page.Records, fn) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *Cut) read(ctx context.Context, parent *Cut, src backup.Source, fn func(page backup.Page, shards uint) error) error {
