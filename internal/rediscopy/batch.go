@@ -55,7 +55,6 @@ type copier struct {
 	src, dst   client
 	limited    client              // to the source, for pages of at most maxPageBytes
 	limitedDst client              // likewise, to the destination
-	fromFiles  bool                // keys have their values, in the place of src and limited
 	memory     *semaphore.Weighted // has parallelBytes
 	noDatabase error               // the destination's refusal of SELECT
 	once       bool                // a key that changes while it is copied gets no further attempt
@@ -103,7 +102,7 @@ func (c copier) copyKeys(ctx context.Context, keys []*key) {
 		return
 	}
 	attempt := c.copyFromServer
-	if c.fromFiles {
+	if c.src.server == nil {
 		attempt = c.copyFromFile
 	}
 	todo := slices.Clone(keys)

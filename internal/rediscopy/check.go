@@ -45,13 +45,7 @@ func Check(ctx context.Context, o Options) (r Comparison, err error) {
 		return err
 	}
 	if err = l.scanRedis(ctx, before, "", compare); err == nil {
-		err = l.scanShardkv(ctx, l.dst, func(c copier, names []string) error {
-			names, err := c.absentFromSource(ctx, names)
-			if err != nil {
-				return err
-			}
-			return compare(c, names)
-		})
+		err = l.scanExtraKeys(ctx, compare)
 	}
 	var after survey
 	if err == nil {

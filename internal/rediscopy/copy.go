@@ -76,22 +76,14 @@ func Import(ctx context.Context, o Options) (r Result, err error) {
 	if err == nil {
 		err = l.scanRedis(ctx, before, "", w.visitor(ctx))
 	}
-	if err == nil {
-		err = w.flush(ctx)
-	}
 	var after survey
 	if err == nil {
-		after, err = l.resurvey(ctx, before)
-	}
-	functions := libraryCopy{keep: !o.Replace}
-	if err == nil {
-		err = functions.run(ctx, l)
+		after, err = w.finish(ctx, before)
 	}
 	if err != nil {
 		return r, fmt.Errorf("%w; the import is incomplete: run it again", err)
 	}
 	l.reviewImport(ctx, after, &r)
-	functions.count(&r)
 	l.endImport(ctx, owner, &r)
 	if after.written(ctx, before) || after.evicted(before) > 0 {
 		r.Warnings = append(r.Warnings, warnWritten)
@@ -101,7 +93,7 @@ func Import(ctx context.Context, o Options) (r Result, err error) {
 
 // reviewImport says what the copy of a surveyed source leaves out, or may have.
 func (l *link) reviewImport(ctx context.Context, source survey, r *Result) {
-	r.Warnings = slices.Concat(source.warnSlotsHidden(), l.warnClusterMode(), l.warnNotifications(ctx))
+	r.Warnings = slices.Concat(r.Warnings, source.warnSlotsHidden(), l.warnClusterMode(), l.warnNotifications(ctx))
 	if l.missesFieldTimes(source) {
 		r.warnOfLoss(warnFieldTTLs)
 	}
@@ -143,13 +135,9 @@ func (l *link) endImport(ctx context.Context, owner *ownership, r *Result) {
 
 // deleteExtraKeys deletes from an unfinished copy what has been deleted at the source since.
 func (l *link) deleteExtraKeys(ctx context.Context, owner *ownership, before survey, r *Result) error {
-	return l.scanShardkv(ctx, l.dst, func(c copier, names []string) error {
-		if !owner.covers(l)(c.db) {
+	return l.scanExtraKeys(ctx, func(c copier, names []string) error {
+		if len(names) == 0 || !owner.covers(l)(c.db) {
 			return nil
-		}
-		names, err := c.absentFromSource(ctx, names)
-		if err != nil || len(names) == 0 {
-			return err
 		}
 		if _, err := l.resurvey(ctx, before); err != nil {
 			return err
@@ -182,16 +170,9 @@ func Export(ctx context.Context, o Options) (r Result, err error) {
 	writesBefore, _ := l.writes.poll(ctx)
 	w := window{link: l, result: &r, estimate: l.src.keys(o.Redis.db)}
 	err = l.scanShardkv(ctx, l.src, w.visitor(ctx))
-	if err == nil {
-		err = w.flush(ctx)
-	}
 	var after survey
 	if err == nil {
-		after, err = l.resurvey(ctx, before)
-	}
-	functions := libraryCopy{keep: !o.Replace}
-	if err == nil {
-		err = functions.run(ctx, l)
+		after, err = w.finish(ctx, before)
 	}
 	if err == nil && after.evicted(before) > 0 {
 		err = errors.New("the destination has evicted keys: raise its maxmemory")
@@ -199,7 +180,7 @@ func Export(ctx context.Context, o Options) (r Result, err error) {
 	if err != nil {
 		return r, fmt.Errorf("%w; the export is incomplete: run it again with --replace", err)
 	}
-	r.Warnings = warnHiddenKeys(ctx, l.src)
+	r.Warnings = append(r.Warnings, warnHiddenKeys(ctx, l.src)...)
 	if l.dst.noFieldTimes.Load() { // It was asked only about fields that expire.
 		r.warnOfLoss(warnFieldTTLs)
 	}
@@ -210,7 +191,6 @@ func Export(ctx context.Context, o Options) (r Result, err error) {
 	if !maps.Equal(writesBefore.sum(o.Redis.covers), writesAfter.sum(o.Redis.covers)) {
 		r.Warnings = append(r.Warnings, warnWritten)
 	}
-	functions.count(&r)
 	return r, nil
 }
 

@@ -41,6 +41,7 @@ type fileLink struct {
 	*link
 	source     Files
 	handles    []*os.File
+	files      []*rdb.File
 	incomplete []string // warnings of files that may lack later writes
 
 	keys         int64

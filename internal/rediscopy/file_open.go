@@ -71,7 +71,7 @@ func isObject(path string) bool { return strings.HasPrefix(path, "s3://") }
 func temporary(fill func(io.Writer) error) (*os.File, error) {
 	f, err := os.CreateTemp("", "shardkv-import-")
 	if err != nil {
-		return nil, fmt.Errorf("%w: set TMPDIR to a folder with room for the dump", err)
+		return nil, fmt.Errorf("%w: set TMPDIR to a folder that can be written", err)
 	}
 	if err = os.Remove(f.Name()); err == nil {
 		err = fill(f)

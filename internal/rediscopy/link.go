@@ -9,7 +9,6 @@ import (
 
 	"shardkv/internal/base/glob"
 	"shardkv/internal/kv"
-	"shardkv/internal/rdb"
 )
 
 // Options describes a copy or a comparison. The callbacks are required, and are
@@ -37,9 +36,8 @@ type Problem struct {
 // link is the connections to a source and a destination.
 type link struct {
 	Options
-	src, dst *server
-	redis    client      // to whichever of them is not shardkv, for surveys
-	files    []*rdb.File // in the place of src and redis
+	src, dst *server // src is nil for files
+	redis    client  // to whichever of them is not shardkv, for surveys
 	copiers  map[int]copier
 	writes   *writePoller // of shardkv
 }
@@ -92,7 +90,6 @@ func (l *link) copier(ctx context.Context, db int) copier {
 	c, ok := l.copiers[db]
 	if !ok {
 		c = newCopier(ctx, l.src, l.dst, db)
-		c.fromFiles = l.files != nil
 		l.copiers[db] = c
 	}
 	return c
@@ -223,20 +220,26 @@ func warnHiddenKeys(ctx context.Context, s *server) []string {
 	return nil
 }
 
-// absentFromSource returns those of the names that the source does not have.
-func (c copier) absentFromSource(ctx context.Context, names []string) (absent []string, err error) {
-	err = retry(ctx, func() error {
-		absent = nil
-		for i, r := range c.src.pipeline(ctx, forEach(newKeys(names), "type")) {
-			if kind, err := r.Text(); !final(err) {
-				return err
-			} else if kind == "none" || err != nil {
-				absent = append(absent, names[i])
+// scanExtraKeys visits the keys of shardkv that the source does not have.
+func (l *link) scanExtraKeys(ctx context.Context, visit visitor) error {
+	return l.scanShardkv(ctx, l.dst, func(c copier, names []string) error {
+		var absent []string
+		err := retry(ctx, func() error {
+			absent = nil
+			for i, r := range c.src.pipeline(ctx, forEach(newKeys(names), "type")) {
+				if kind, err := r.Text(); !final(err) {
+					return err
+				} else if kind == "none" || err != nil {
+					absent = append(absent, names[i])
+				}
 			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
-		return nil
+		return visit(c, absent)
 	})
-	return absent, err
 }
 
 // warnClusterMode tells those who leave a single Redis that their programs may now choose other key names.

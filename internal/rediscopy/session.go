@@ -99,13 +99,9 @@ func (s *session) scan(ctx context.Context) error {
 	if err != nil || empty {
 		return err
 	}
-	return s.link.scanShardkv(ctx, s.link.dst, func(c copier, names []string) error {
+	return s.link.scanExtraKeys(ctx, func(c copier, names []string) error {
 		s.databases[c.db] = true
-		names, err := c.absentFromSource(ctx, names)
-		if err == nil {
-			err = s.reconcile(ctx, c, names)
-		}
-		return s.relieve(ctx, err)
+		return s.relieve(ctx, s.reconcile(ctx, c, names))
 	})
 }
 

@@ -18,15 +18,6 @@ type spool struct {
 	encoder *gob.Encoder
 }
 
-func newSpool() (*spool, error) {
-	file, err := os.CreateTemp("", "shardkv-import-")
-	if err != nil {
-		return nil, spoolError(err)
-	}
-	os.Remove(file.Name()) // It stays open, and not even a kill leaves it behind.
-	return &spool{file: file, encoder: gob.NewEncoder(file)}, nil
-}
-
 func spoolError(err error) error {
 	if err == nil {
 		return nil
@@ -43,12 +34,13 @@ func (s *spool) add(commands ...command) error {
 // replaceCollection reads all of a collection before it deletes the earlier copy, which therefore
 // stays if the source fails or the collection changes meanwhile.
 func (c copier) replaceCollection(ctx context.Context, k *key) (expireAt int64, err error) {
-	reader := c
-	reader.spool, err = newSpool()
+	file, err := temporary(func(io.Writer) error { return nil })
 	if err != nil {
 		return 0, err
 	}
-	defer reader.spool.file.Close()
+	defer file.Close()
+	reader := c
+	reader.spool = &spool{file: file, encoder: gob.NewEncoder(file)}
 	expireAt, err = reader.copyElements(ctx, k)
 	if err == nil {
 		err = c.clear(ctx, k)

@@ -74,6 +74,20 @@ func (w *window) flush(ctx context.Context) (err error) {
 	return err
 }
 
+// finish copies the rest of a scan, and then the libraries. It returns the survey of Redis that follows the keys.
+func (w *window) finish(ctx context.Context, before survey) (after survey, err error) {
+	err = w.flush(ctx)
+	if err == nil {
+		after, err = w.link.resurvey(ctx, before)
+	}
+	functions := libraryCopy{keep: !w.link.Replace}
+	if err == nil {
+		err = functions.run(ctx, w.link)
+	}
+	functions.count(w.result)
+	return after, err
+}
+
 // divide gives each writer a range of slots, so that all groups have work at once.
 func divide(keys []*key) [][]*key {
 	slices.SortFunc(keys, func(a, b *key) int {
