@@ -224,6 +224,10 @@ func testCommand(t *testing.T, redirect bool) {
 	cli(0, "2,502 copied", "export", "--replace", secure, "--destination-ca", ca, "--destination-cert", cert, "--destination-key", key)
 	run(t, src, "get k7")
 
+	run(t, dial(t, to, 0), "hset h f v", "hexpire h 1000 fields 1 f")
+	cli(1, "add --force", "export", "--replace", "--match", "h", plain)
+	cli(0, "copied without it", "export", "--replace", "--match", "h", "--force", plain)
+
 	run(t, src, "flushall", "setrange \x1b\xff 67108864 x")
 	cli(1, `skipped "\x1b\xff" in database 0: its value has 67108865 bytes`, "import", "--replace", plain)
 	t.Setenv("SHARDKV_SOURCE_PASSWORD", "sesame")
