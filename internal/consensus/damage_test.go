@@ -11,6 +11,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
 
 	"shardkv/internal/tooling/testsize"
 )
@@ -142,4 +145,37 @@ func TestDamagedFilesOfReplica(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If this fails, the only replica with the newest write is refused as a candidate, because an entry
+// that it no longer needs is damaged.
+func TestDamagedAppliedEntryBlocksNoElection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		l := w.form("a", "b", "c")
+		best, behind := w.others(l)[0], w.others(l)[1]
+		w.propose(l, "applied")
+		w.same("applied")
+		if err := w.replicas[best].checkpoint(); err != nil {
+			t.Fatal(err)
+		}
+		damaged := w.machine(best).Meta().Index
+		w.propose(l, "on all")
+		w.same("applied", "on all")
+		w.stop(behind)
+		w.propose(l, "on two")
+		w.stop(l.c.ID)
+		w.stop(best)
+		pass(time.Second)
+		w.start(behind)
+		w.tune = func(c *Config) {
+			f := new(faulty)
+			f.flip.Store(damaged)
+			c.hooks.store = func(s raft.LogStore) raft.LogStore { f.LogStore = s; return f }
+		}
+		w.start(best)
+		w.leader()
+		w.same("applied", "on all", "on two")
+	})
 }

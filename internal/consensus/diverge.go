@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"math"
 	"os"
@@ -117,7 +118,8 @@ func (r *Replica) loadHistory() error {
 	t := &r.fsm.history
 	t.own = saved.Through(m.Index)
 	// A crash may have left a log that a snapshot has replaced, whose entries prove nothing.
-	current := last > 0 && (first == m.Index+1 || r.entry(m.Index).Term == m.Term)
+	// A damaged entry is no sign of that.
+	current := last > 0 && last >= m.Index && (first > m.Index || cmp.Or(r.entry(m.Index).Term, m.Term) == m.Term)
 	if current {
 		r.findTerms(max(first, t.own.Last()+1), m.Index)
 	}
