@@ -7,6 +7,8 @@ import (
 	"shardkv/group/admission"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/migrate"
 )
 
 // Disk is what a node says of the file system that holds its replicas.
@@ -64,4 +66,21 @@ func (g *Group) isRepeated(c kv.Command) bool {
 	s := p.View.Config().Map().Of(c.Once.Key)
 	_, repeated := kv.Env{Now: p.View.Clock()}.Replay(p.View.Keyspace(rows, s), c.Once)
 	return repeated
+}
+
+// rowOverhead is about what a key's row holds besides the key and its value.
+const rowOverhead = 32
+
+// DataBytes implements consensus.Sized. It goes by the leader's counts, since the store's files
+// are compressed and keep deleted rows for a while.
+func (a applier) DataBytes() (bytes int64, known bool) {
+	view := a.g.published.Load().View
+	for s := range shard.ID(view.Shards()) {
+		n := a.g.counts.Of(s)
+		if !n.Counted() && view.Shard(s).Status != migrate.Absent {
+			return 0, false
+		}
+		bytes += n.Bytes + n.Keys*rowOverhead
+	}
+	return bytes, true
 }

@@ -86,3 +86,24 @@ func (r *Replica) compactLimit(hi, last uint64) uint64 {
 	keep := r.log.Sizes().Trailing(r.c.Bounds.TrailingEntries, r.snaps.TrailingBytes())
 	return r.snaps.CompactLimit(min(hi, last-min(last, keep)), last)
 }
+
+const (
+	// minShortcut is the least log that is worth a snapshot, whose receiver makes new files.
+	minShortcut = 1 << 20
+	// shortcutFactor is how many times larger than the data that log must be besides.
+	shortcutFactor = 2
+)
+
+// shortcut returns a snapshot for a follower at match, or nil if the log is about as cheap. The whole
+// log is never cheaper than its result, so a follower that was empty needs no estimate.
+func (r *Replica) shortcut(match uint64, wasEmpty bool) *snapshot.Export {
+	replay := r.log.Sizes().Between(match, r.fsm.meta().Index)
+	m, sized := r.c.Machine.(Sized)
+	if !sized || replay < minShortcut {
+		return nil
+	}
+	if data, known := m.DataBytes(); !wasEmpty && (!known || replay < shortcutFactor*data) {
+		return nil
+	}
+	return r.snaps.Export()
+}

@@ -35,6 +35,7 @@ type world struct {
 	disks    map[string]*disk
 	streams  map[string]*memStreams
 	cuts     map[[2]string]bool
+	shape    func(from, to string, c net.Conn) net.Conn // if not nil, wraps the end that from writes to
 	tune     func(*Config)
 	platters map[string]*platter // nil unless syncs can be held up
 	opened   func(*Replica)      // if not nil, is shown each before it writes
@@ -259,6 +260,9 @@ func (s *memStreams) Dial(to string, timeout time.Duration) (net.Conn, error) {
 		return nil, errors.New("unreachable")
 	}
 	here, there := net.Pipe()
+	if s.w.shape != nil {
+		here, there = s.w.shape(s.id, to, here), s.w.shape(to, s.id, there)
+	}
 	link := [2]string{s.id, to}
 	if !s.add(here, link) || !peer.add(there, link) {
 		return nil, syscall.ECONNREFUSED

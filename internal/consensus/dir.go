@@ -21,8 +21,10 @@ func Untouched(dir string) (bool, error) {
 	return raftlog.Untouched(dir)
 }
 
-// takeLock keeps a second replica out of dir: raft-wal would wait for ever.
-func takeLock(dir string) (*os.File, error) {
+// Lock keeps replicas and OpenLog out of a directory until the file is closed.
+// If one is there already, the error is syscall.EWOULDBLOCK.
+// Without the lock, raft-wal would wait for ever.
+func Lock(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err

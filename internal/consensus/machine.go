@@ -93,6 +93,13 @@ type Writer interface {
 	Written() int64 // bytes of rows that the last Apply wrote
 }
 
+// Sized is a Machine whose state may be far smaller than its log. A follower that lacks
+// much of that log gets a snapshot instead.
+type Sized interface {
+	// DataBytes estimates an export. It is called on the leader, beside any other method.
+	DataBytes() (bytes int64, known bool)
+}
+
 // Server is a member of the Raft group.
 type Server struct {
 	ID    string // `<node id>.<replica epoch>`; also its Raft address
@@ -100,4 +107,6 @@ type Server struct {
 	// StandsStill is, in a Status of the leader, for how long the server has
 	// taken nothing of what its log lacks though it answers; 0 if it gets on.
 	StandsStill time.Duration
+	// LosesPackets says, in a Status of the leader, that only small packets pass between the two.
+	LosesPackets bool
 }

@@ -92,7 +92,7 @@ func (r *Replica) open(ctx context.Context) error {
 	if err := durable.MkdirAll(r.c.Dir, 0o700); err != nil {
 		return err
 	}
-	lock, err := takeLock(r.c.Dir)
+	lock, err := Lock(r.c.Dir)
 	if err != nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (r *Replica) launch() (err error) {
 	r.trans = raftnet.New(raftnet.Config{
 		ID: r.c.ID, Streams: r.c.Streams, Logger: newLogger(r.c.Log), Timeout: t.RPC, Election: t.Election, Commit: t.Commit,
 		Leads: r.leads, Follows: r.follows, Left: r.left, Leaderless: r.leaderless, Voters: r.voterIDs, Down: r.life.down,
-		LastEntry: r.lastEntry, Admit: r.admit, Receive: r.snaps.Receive, WaitDurable: r.log.WaitDurable,
+		LastEntry: r.lastEntry, Admit: r.admit, Receive: r.snaps.Receive, Shortcut: r.shortcut, WaitDurable: r.log.WaitDurable,
 		History: r.History, Confirm: r.stillLeads, Met: r.fsm.history.met, Version: r.c.Version,
 		Diverged: func() { r.fail(ErrDiverged) },
 	})

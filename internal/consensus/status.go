@@ -101,6 +101,7 @@ func (r *Replica) Status() Status {
 	for i := range servers {
 		if s.leading {
 			servers[i].StandsStill = r.trans.StalledFor(servers[i].ID, s.term)
+			servers[i].LosesPackets = r.trans.LosesPackets(raft.ServerID(servers[i].ID))
 		}
 	}
 	shortfall, noRoom := r.snaps.Shortfall()

@@ -20,7 +20,7 @@ type StoredLog struct {
 
 // OpenLog opens the log in a replica's directory, unless the replica runs.
 func OpenLog(dir string) (*StoredLog, error) {
-	lock, err := takeLock(dir)
+	lock, err := Lock(dir)
 	if err != nil {
 		return nil, err
 	}

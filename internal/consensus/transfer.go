@@ -51,7 +51,7 @@ func (r *Replica) heir(term uint64, among []string) (id raft.ServerID) {
 		waiting := match >= durable && time.Since(r.trans.Heard(s.ID, term)) < r.c.Timing.Election
 		// A stuck follower answers heartbeats too, so an answered append wins a tie.
 		better := match > best || match == best && answered && !bestAnswered
-		if ok && (answered || waiting) && better {
+		if ok && (answered || waiting) && better && !r.trans.MayLosePackets(s.ID) {
 			id, best, bestAnswered = s.ID, match, answered
 		}
 	}
@@ -97,7 +97,8 @@ func (r *Replica) Transfer(ctx context.Context, to ...string) error {
 // transfer chooses the heir, and hands over to it in at most two attempts.
 func (r *Replica) transfer(ctx context.Context, term uint64, to []string) error {
 	id := r.heir(term, to)
-	if id == "" && (len(to) > 0 || slices.ContainsFunc(r.voterIDs(), r.trans.Unreachable)) { // the library might choose that one
+	unfit := func(id raft.ServerID) bool { return r.trans.Unreachable(id) || r.trans.MayLosePackets(id) }
+	if id == "" && (len(to) > 0 || slices.ContainsFunc(r.voterIDs(), unfit)) { // the library might choose that one
 		return errNoHeir
 	}
 	err := r.attemptTransfer(id)

@@ -30,6 +30,7 @@ const (
 	rpcSnapshot // the answer to rpcStream
 	rpcRefusal  // why there is no answer, as text
 	rpcStream   // the data of a snapshot follows the message
+	rpcProbe    // padding, which is returned
 )
 
 var errRefused = errors.New("the peer refuses")
@@ -39,7 +40,7 @@ const (
 	// or one entry, and what surrounds the data.
 	maxRequest = max(MaxAppendBytes, MaxEntryBytes) + 64<<10
 	// maxAnswer bounds an answer, maxRefusal the text of one.
-	maxAnswer  = 1 << 10
+	maxAnswer  = largeProbe
 	maxRefusal = 512
 )
 
@@ -92,6 +93,9 @@ func appendRequest(b []byte, q raft.WithRPCHeader) []byte {
 	case *raft.InstallSnapshotRequest:
 		kind = rpcStream
 		b = appendSnapshot(b, q)
+	case *probe:
+		kind = rpcProbe
+		b = append(b, make([]byte, q.size)...)
 	default:
 		panic(fmt.Sprintf("consensus: no raft request: %T", q))
 	}
@@ -135,6 +139,8 @@ func decodeRequest(kind rpcKind, body []byte) (raft.WithRPCHeader, error) {
 			r.Fail("a snapshot of more than %d bytes", math.MaxInt64)
 		}
 		q = s
+	case rpcProbe:
+		q = &probe{readSender(r), len(r.Rest())}
 	default:
 		r.Fail("unknown kind %d of a raft request", kind)
 	}
@@ -227,6 +233,9 @@ func appendAnswer(b []byte, a raft.RPCResponse) []byte {
 	case *raft.InstallSnapshotResponse:
 		kind = rpcSnapshot
 		b = wire.AppendBool(wire.AppendUvarints(b, a.Term), a.Success)
+	case *probe:
+		kind = rpcProbe
+		b = append(b, make([]byte, a.size)...)
 	default:
 		panic(fmt.Sprintf("consensus: no raft answer: %T", a))
 	}
@@ -255,6 +264,9 @@ func decodeAnswer(kind rpcKind, body []byte, a any) error {
 	case *raft.InstallSnapshotResponse:
 		want = rpcSnapshot
 		*a = raft.InstallSnapshotResponse{Term: r.Uvarint(), Success: r.Bool()}
+	case *probe:
+		want = rpcProbe
+		a.size = len(r.Rest())
 	}
 	if kind != want {
 		return fmt.Errorf("%w: an answer of kind %d to a raft request of kind %d", wire.ErrMalformed, kind, want)

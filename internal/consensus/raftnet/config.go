@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/history"
+	"shardkv/internal/consensus/snapshot"
 	"shardkv/internal/version"
 )
 
@@ -60,4 +61,6 @@ type Config struct {
 
 	// Receive is snapshot.Store.Receive.
 	Receive func(q *raft.InstallSnapshotRequest, data io.Reader) (done func(), err error)
+	// Shortcut returns a snapshot if that is cheaper than the log after match, or else nil.
+	Shortcut func(match uint64, wasEmpty bool) *snapshot.Export
 }

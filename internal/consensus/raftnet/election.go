@@ -17,6 +17,10 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
+	if t.abstains() {
+		*a = raft.RequestPreVoteResponse{Term: q.Term}
+		return nil
+	}
 	return t.retryStale(func() error { return t.Endpoint.RequestPreVote(id, to, q, a) })
 }
 

@@ -35,6 +35,7 @@ func (t *Transport) enterTerm(term uint64) bool {
 		t.term = term
 		clear(t.peers)
 		clear(t.stalls)
+		clear(t.links)
 	}
 	return term == t.term
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/history"
+	"shardkv/internal/consensus/snapshot"
 	"shardkv/internal/version"
 )
 
@@ -68,6 +69,7 @@ func testConfig(id string, s Streams) Config {
 		Admit:       func(any) bool { return true },
 		History:     func() history.History { return history.History{} },
 		Version:     func() version.Cluster { return version.Latest },
+		Shortcut:    func(uint64, bool) *snapshot.Export { return nil },
 		WaitDurable: func(uint64) error { return nil },
 	}
 }

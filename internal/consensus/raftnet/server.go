@@ -60,6 +60,9 @@ func (n *Endpoint) serve(c net.Conn) {
 				term = q.Term
 				n.watch.opened(q)
 			}
+		case *probe:
+			c.Write(appendAnswer(nil, raft.RPCResponse{Response: q}))
+			continue
 		case *raft.InstallSnapshotRequest:
 			n.serveSnapshot(c, q, &timeoutReader{conn: c, in: in, wait: n.Timeout})
 			return

@@ -10,6 +10,31 @@ import (
 	"shardkv/internal/consensus/snapshot"
 )
 
+// wasAway says whether a follower is new to this term, or has taken no append for a while.
+// One that has just installed a snapshot was not away, or it might get one after the other.
+func (t *Transport) wasAway(id raft.ServerID, term uint64) bool {
+	p, known := t.progress(id, term)
+	return !known || !p.sent.IsZero() && time.Since(p.sent) > t.Timeout
+}
+
+// skipAhead follows an accepted append with a snapshot, if that is cheaper than the rest of the log.
+// The library would send one only for entries that are compacted. It goes on after the last entry
+// of q, so after a failure the follower gets the log.
+func (t *Transport) skipAhead(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest) bool {
+	e := t.Shortcut(q.PrevLogEntry+uint64(len(q.Entries)), q.PrevLogEntry == 0)
+	if e == nil {
+		return false
+	}
+	defer e.Close()
+	request := raft.InstallSnapshotRequest{RPCHeader: q.RPCHeader, SnapshotVersion: raft.SnapshotVersionMax, Term: q.Term}
+	var a raft.InstallSnapshotResponse
+	if t.InstallSnapshot(id, to, &request, &a, e) != nil || !a.Success {
+		return false
+	}
+	q.Entries = []*raft.Log{{Index: request.LastLogIndex}}
+	return true
+}
+
 // InstallSnapshot implements raft.Transport. The time that it takes does not count as a stall.
 func (t *Transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, data io.Reader) error {
 	t.beginSnapshot(id, q.Term)
@@ -52,6 +77,9 @@ func (t *Transport) install(id raft.ServerID, to raft.ServerAddress, q *raft.Ins
 // last entry: it may have installed a snapshot after the sender timed out. If either matches,
 // or the follower is in a later term, it fills in the answer and no snapshot is sent.
 func (t *Transport) needsSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, a *raft.InstallSnapshotResponse, e *snapshot.Export) (bool, error) {
+	if q.LastLogIndex == 0 { // skipAhead has decided.
+		return true, nil
+	}
 	has, err := t.matches(id, to, q)
 	if err == nil && !has.Success && e.Rewind(q, has.LastLog) {
 		has, err = t.matches(id, to, q)

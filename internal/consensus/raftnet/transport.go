@@ -16,12 +16,14 @@ import (
 type Transport struct {
 	*Endpoint
 
-	quiet time.Duration // how long an append that succeeded stands in for empty ones
+	quiet  time.Duration             // how long an append that succeeded stands in for empty ones
+	gaveUp atomic.Pointer[time.Time] // when it last stepped down for lost probes; nil if never
 
 	mu           sync.Mutex
 	term         uint64
 	peers        map[raft.ServerID]progress
 	stalls       map[raft.ServerID]stall
+	links        map[raft.ServerID]link
 	beats        map[raft.ServerID]*time.Timer // of the delayed heartbeats
 	urgent       atomic.Int32                  // transfers of leadership under way: no append is delayed
 	followerRead time.Time                     // when a follower last asked for an index to read at
@@ -46,6 +48,7 @@ func New(c Config) *Transport {
 		quiet:    min(quietCommits*c.Commit, c.Election/quietPart),
 		peers:    map[raft.ServerID]progress{},
 		stalls:   map[raft.ServerID]stall{},
+		links:    map[raft.ServerID]link{},
 		beats:    map[raft.ServerID]*time.Timer{},
 	}
 	t.loops.Go(t.watchLeader)
@@ -59,14 +62,19 @@ var errTermLeft = errors.New("this server leads no more")
 
 // AppendEntries implements raft.Transport. The library goes by the entries that q holds on return.
 func (t *Transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+	t.startProbe(id, to, q)
 	if isHeartbeat(q) {
 		return t.heartbeat(id, to, q, a)
 	}
 	whole := *q
+	wasAway := t.wasAway(id, q.Term)
 	if err := t.appendPart(id, to, q, a); err != nil {
 		q.Entries = nil // the library reads them again
 		t.awaitReachable(id, q.Term)
 		return err
+	}
+	if wasAway && a.Success && t.skipAhead(id, to, q) {
+		return nil
 	}
 	// The library has read all entries from disk, and would read the rest again for each
 	// part. So the rest follows at once, unless a commit may be waiting for this answer.

@@ -40,6 +40,9 @@ type Export struct {
 	began time.Time
 }
 
+// Export returns a snapshot that the library has not asked for.
+func (s *Store) Export() *Export { return &Export{from: s, meta: new(raft.SnapshotMeta)} }
+
 // Prepare pins the machine's current state and describes it in q. q.Size is the state's size on disk.
 func (e *Export) Prepare(q *raft.InstallSnapshotRequest) error {
 	e.from.install.RLock()

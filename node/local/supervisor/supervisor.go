@@ -265,9 +265,23 @@ func (s *Supervisor) Problems() (lines []string) {
 		if g := s.Group(sl.dir.GID); g != nil {
 			lines = append(lines, g.Problems()...)
 		}
+		if r := sl.state.Load().replica; r != nil {
+			lines = append(lines, s.faultyLinks(r)...)
+		}
 	}
 	if c := s.Ctrler(); c != nil {
 		lines = append(lines, c.Problems()...)
+	}
+	return lines
+}
+
+// faultyLinks names the followers of a leader that only small packets reach.
+func (s *Supervisor) faultyLinks(r replica) (lines []string) {
+	for _, m := range r.Raft().Servers {
+		if m.LosesPackets {
+			name := s.peers.Table().Nodes[shard.NodeOf(m.ID)].Name
+			lines = append(lines, "large packets to or from "+name+" are lost, while small ones pass: check the MTU between it and "+s.cfg.Name)
+		}
 	}
 	return lines
 }

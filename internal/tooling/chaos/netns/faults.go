@@ -43,6 +43,18 @@ func (n *Net) Loss(node *Node, percent int) error {
 	return node.apply()
 }
 
+// LargePacket is the size in bytes above which LoseLarge drops a packet.
+const LargePacket = 1400
+
+// LoseLarge silently drops the large packets that the node sends or receives, as a wrong MTU does.
+func (n *Net) LoseLarge(node *Node, out, in bool) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	node.largeOut = out
+	node.largeIn = in
+	return node.apply()
+}
+
 // Throttle lets the node send kbit/s only; what waits longer than half a second
 // is dropped. This kernel has no netem, so this is how packets get delayed.
 func (n *Net) Throttle(node *Node, kbit int) error {
@@ -119,6 +131,13 @@ func (n *Node) apply() error {
 		b.WriteString("  oifname eth0 drop\n")
 	case n.loss > 0:
 		fmt.Fprintf(&b, "  oifname eth0 numgen random mod 100 < %d drop\n", n.loss)
+	}
+	if n.largeOut {
+		fmt.Fprintf(&b, "  oifname eth0 meta length > %d drop\n", LargePacket)
+	}
+	b.WriteString(" }\n chain in {\n  type filter hook input priority 0; policy accept;\n")
+	if n.largeIn {
+		fmt.Fprintf(&b, "  iifname eth0 meta length > %d drop\n", LargePacket)
 	}
 	b.WriteString(" }\n}\n")
 	return run(b.String(), append(n.Wrap(), "nft", "-f", "-")...)

@@ -50,6 +50,8 @@ type Node struct {
 type rules struct {
 	drop []*Node // nothing goes out to these
 	loss int     // percent of what goes out
+
+	largeOut, largeIn bool // packets above LargePacket are dropped in that direction
 }
 
 // Open makes the bridge; its own address lets this process reach every node.
