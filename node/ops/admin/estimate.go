@@ -17,6 +17,9 @@ import (
 // almostDone is the most that counts of a replica's copy until it votes.
 const almostDone = 0.99
 
+// storedPerByte is the most that a new copy is taken to store for each byte of keys and values.
+const storedPerByte = 4
+
 // amount is bytes, or bytes a second, of each kind of copy. Only shards are paced, so the rates differ widely.
 type amount struct{ Shards, Replicas int64 }
 
@@ -58,7 +61,7 @@ func (w work) bytesLeft(newest shard.Config, name func(node string) string) amou
 		if step.Kind == string(planner.MoveReplica) && step.To != "" {
 			size := min(groupBytes[shard.GID(step.GID)], left.Shards)
 			left.Shards -= size
-			left.Replicas += size - int64(w.copiedPart(step, name)*float64(size))
+			left.Replicas += size - int64(w.copiedPart(step, size, name)*float64(size))
 		}
 	}
 	// With another config than the planner's, a batch of shards would count twice or not at all.
@@ -97,12 +100,13 @@ func (w work) unmoved(config shard.Config, sizes map[shard.ID]int64) (left int64
 }
 
 // copiedPart returns how much of its leader's files the receiver of a replica has, from 0 to almostDone.
-func (w work) copiedPart(step adminapi.Step, name func(node string) string) float64 {
+// Those files may be mostly deleted rows, which are not copied, so the bytes of its data bound them.
+func (w work) copiedPart(step adminapi.Step, data int64, name func(node string) string) float64 {
 	gid := shard.GID(step.GID)
 	if step.WaitsFor != "" || !w.held.led(gid) {
 		return 0
 	}
-	whole := w.usage[w.held[gid][0].node].Stored[gid]
+	whole := min(w.usage[w.held[gid][0].node].Stored[gid], storedPerByte*data)
 	for node, u := range w.usage {
 		if name(node) == step.To && whole > 0 {
 			return min(float64(u.Stored[gid])/float64(whole), almostDone)

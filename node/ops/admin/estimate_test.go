@@ -66,6 +66,10 @@ func TestBytesLeftFollowsTheCopyOfAReplica(t *testing.T) {
 			t.Errorf("with %d of 400 bytes stored: %d left in %d s, want %d", stored, left, w.secondsLeft(left), want)
 		}
 	}
+	w.usage = map[string]usage{"a": {Stored: map[shard.GID]int64{1001: 1 << 30}}, "d": {Stored: map[shard.GID]int64{1001: 1000}}}
+	if left := w.bytesLeft(in.Config, sameName); left.Replicas != 750 {
+		t.Errorf("%d left if the leader's files are mostly deleted rows, want 750", left)
+	}
 }
 
 func TestReplacementNeedsAnotherHost(t *testing.T) {
