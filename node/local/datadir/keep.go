@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"shardkv/group"
 	"shardkv/internal/base/durable"
+	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
 )
 
@@ -112,8 +114,13 @@ func OpenCopy(path string) (*Replica, error) {
 // Bytes estimates the size of the copy.
 func (c Copy) Bytes() int64 { return (&Replica{Path: c.Path}).StoredBytes() }
 
-// Delete deletes the copy. Its identity goes last, so that what a crash leaves is still listed.
+// Delete deletes the copy, unless it is being read. Its identity goes last, so that what a crash leaves is still listed.
 func (c Copy) Delete() error {
+	lock, err := consensus.Lock(filepath.Join(c.Path, group.RaftDir))
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return errors.New("`shardkv backup salvage` is reading it")
+	}
+	defer lock.Close() // After any other error it is nil, and nobody can read the copy.
 	for _, dir := range []string{group.RowsDir, group.RaftDir, ""} {
 		if err := os.RemoveAll(filepath.Join(c.Path, dir)); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"shardkv/internal/consensus"
 	"shardkv/internal/consensus/history"
@@ -29,8 +30,12 @@ func (s *Supervisor) keep(sl *slot) (path string, err error) {
 // Warnings names the kept copies, one line each.
 func (s *Supervisor) Warnings() (lines []string) {
 	for _, c := range s.cfg.Dir.Kept() {
-		lines = append(lines, fmt.Sprintf("a former %s on %s %s, and may hold acknowledged writes that the cluster lacks: "+
-			"save them with `shardkv backup salvage %s DEST`, and then delete that folder", titleOf(c.GID), s.cfg.Name, c.Why, c.Path))
+		line := fmt.Sprintf("a former %s on %s %s, and may hold acknowledged writes that the cluster lacks: "+
+			"save them with `shardkv backup salvage %s DEST`, and then delete that folder", titleOf(c.GID), s.cfg.Name, c.Why, c.Path)
+		if r := s.stateOf(c.GID).replica; r != nil && r.Raft().NoRoom {
+			line += "; the new replica waits for that space"
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }
@@ -42,12 +47,22 @@ func titleOf(gid shard.GID) string {
 	return fmt.Sprintf("replica of group %d", gid)
 }
 
-// makeRoom deletes kept copies while their space is needed, until ctx ends. The largest
-// goes first, so that few are lost.
+// shortGrace is how long a disk must be short before a kept copy is deleted. A snapshot
+// that does not fit makes it short for a moment.
+const shortGrace = 10 * time.Second
+
+// makeRoom deletes kept copies while the disk is short, until ctx ends. The largest goes first, so that
+// few are lost. A rebuild that merely lacks room waits instead, since its group works without it.
 func (s *Supervisor) makeRoom(ctx context.Context) {
 	failed := ""
-	for pause(ctx) {
-		copies := s.inTheWay()
+	for hadRoom := time.Now(); pause(ctx); {
+		if !s.cfg.Disk.State().Short {
+			hadRoom = time.Now()
+		}
+		if time.Since(hadRoom) < shortGrace {
+			continue
+		}
+		copies := s.cfg.Dir.Kept()
 		if len(copies) == 0 {
 			continue
 		}
@@ -57,22 +72,9 @@ func (s *Supervisor) makeRoom(ctx context.Context) {
 			diag.Record(s.cfg.Log, diag.Disk, "the kept copy %s is deleted, because disk space is short", c.Path)
 		} else if failed != c.Path {
 			failed = c.Path
-			s.cfg.Log.Error("disk space is short, and a kept copy cannot be deleted: delete it by hand", "dir", c.Path, "reason", err)
+			s.cfg.Log.Error("disk space is short, and a kept copy cannot be deleted now", "dir", c.Path, "reason", err)
 		}
 	}
-}
-
-// inTheWay returns all copies on a short disk, and otherwise those whose successors have no room for a snapshot.
-func (s *Supervisor) inTheWay() []datadir.Copy {
-	if s.cfg.Disk.State().Short {
-		return s.cfg.Dir.Kept()
-	}
-	for _, sl := range s.all() {
-		if r := sl.state.Load().replica; r != nil && sl.rebuilding.Load() != nil && r.Raft().NoRoom {
-			return slices.DeleteFunc(s.cfg.Dir.Kept(), func(c datadir.Copy) bool { return c.GID != sl.dir.GID })
-		}
-	}
-	return nil
 }
 
 // History returns that of a replica's log. known is false while the replica has yet to open;

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"shardkv/group"
 	"shardkv/internal/consensus"
@@ -65,11 +66,31 @@ func TestDivergedReplicaIsKeptUntilTheDiskIsShort(t *testing.T) {
 	}
 }
 
-func TestKeptCopyMakesRoomForTheSnapshot(t *testing.T) {
+// A snapshot that runs out of space also makes the disk short for a moment.
+func TestRebuildWithoutRoomWaitsForTheKeptCopy(t *testing.T) {
 	eachRole(t, func(t *testing.T, r *rig) {
 		r.fail(consensus.ErrDiverged)
-		r.wantKept("has diverged")
 		r.noRoom.Store(true)
+		r.short.Store(true)
+		<-time.After(3 * time.Second)
+		r.short.Store(false)
+		r.wantKept("has diverged")
+		if line := r.s.Warnings()[0]; !strings.HasSuffix(line, "the new replica waits for that space") {
+			t.Errorf("the warning is %q", line)
+		}
+	})
+}
+
+func TestKeptCopyStaysWhileItIsSalvaged(t *testing.T) {
+	eachRole(t, func(t *testing.T, r *rig) {
+		giveState(t, r.sl.dir)
+		r.fail(consensus.ErrDiverged)
+		log, err := consensus.OpenLog(filepath.Join(r.cfg.Dir.Kept()[0].Path, group.RaftDir))
+		must(t, err)
+		r.short.Store(true)
+		r.wantKept("has diverged")
+		wantState(t, r.cfg.Dir.Kept())
+		must(t, log.Close())
 		r.wantKept()
 	})
 }
