@@ -130,6 +130,9 @@ func (r *Replica) plan(ctx context.Context, c placement.Command) (placement.Chan
 
 // propose commits a command and returns what it came to.
 func (r *Replica) propose(ctx context.Context, c placement.Command) (placement.Reply, error) {
+	if err := r.checkReuse(c); err != nil {
+		return placement.Reply{}, err
+	}
 	result, err := r.raft.Propose(ctx, c.Append(nil))
 	if err != nil {
 		return placement.Reply{}, r.leaderError(fmt.Errorf("%s: %w", c.Kind(), err))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"shardkv/ctrler/placement"
@@ -74,16 +75,35 @@ func (r *Replica) repair(ctx context.Context) error {
 	return err
 }
 
-// checkConfigs refuses a group that has applied a config which the ctrler has forgotten.
+// recoverAdvice ends the refusal of a ctrler that is behind a group.
+const recoverAdvice = "stop all its hosts but one, and run `shardkv ctrler recover --from` that one"
+
+// checkConfigs refuses a group that has applied a config which the ctrler has forgotten. If the ctrler
+// has used that number again, the next config ends the dispute: a group finds its donors in its own last one.
 func (r *Replica) checkConfigs(ctx context.Context, groups []migrate.Inventory) error {
+	const cause = "as after its hosts returned from disk snapshots"
+	own := r.State().Newest()
 	for _, inv := range groups {
-		if inv.Config <= r.State().Newest().Num {
+		misplaced := func(c migrate.Copy) bool { return !c.Frozen && c.Owned == own.Num && own.Owners[c.Shard] != inv.GID }
+		if inv.Config == own.Num && slices.ContainsFunc(inv.Copies, misplaced) {
+			return &placement.Refusal{Text: fmt.Sprintf("group %d has another config %d than the ctrler, %s: "+
+				"keep all groups running, and make any change with `shardkv group move` or `group join`", inv.GID, inv.Config, cause)}
+		}
+		if inv.Config <= own.Num {
 			continue
 		}
 		if newest, err := r.Newest(ctx); err == nil && inv.Config > newest.Num {
-			return &placement.Refusal{Text: fmt.Sprintf("group %d has config %d, and the ctrler only %d, as after its hosts returned from disk snapshots: "+
-				"stop all its hosts but one, and run `shardkv ctrler recover --from` that one", inv.GID, inv.Config, newest.Num)}
+			return &placement.Refusal{Text: fmt.Sprintf("group %d has config %d, and the ctrler only %d, %s: %s", inv.GID, inv.Config, newest.Num, cause, recoverAdvice)}
 		}
+	}
+	return nil
+}
+
+// checkReuse refuses a command that would give the number of a forgotten config to a new one.
+func (r *Replica) checkReuse(c placement.Command) error {
+	why := r.blocked.Load()
+	if why != nil && strings.HasSuffix(why.Text, recoverAdvice) && r.State().MakesConfig(c) {
+		return why
 	}
 	return nil
 }

@@ -36,6 +36,12 @@ func (s *State) Plan(c Command) (Change, error) {
 	return change, nil
 }
 
+// MakesConfig says whether any command would make a config now.
+func (s *State) MakesConfig(c Command) bool {
+	next, _ := s.Step(void{}, c)
+	return next.newest.Num > s.newest.Num
+}
+
 // reconfigure applies a Join, Leave or Move and returns the number of the config
 // it made, now or when it was first tried.
 func (s *State) reconfigure(tx Tx, c Command) (*State, uint64, *Refusal) {

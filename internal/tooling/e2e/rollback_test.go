@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -205,10 +206,8 @@ func TestSurplusDivergedReplicaIsKept(t *testing.T) {
 	awaitKept(t, newer, "has diverged", 2)
 }
 
-// Only the ctrler returns from snapshots, and has forgotten a config that the groups have applied.
-func TestCtrlerReturnsFromSnapshots(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
+// forgetConfig stops the ctrler's hosts a, b and c, and puts a and b back to before group 2 left. Node g has the groups.
+func forgetConfig(t *testing.T) *harness.Cluster {
 	c := newCluster(t, harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 1, JoinAll: true},
 		append(harness.Three(), harness.Spec{Name: "g", Groups: []int{1, 2}})...)
 	must(t, c.Start())
@@ -220,8 +219,43 @@ func TestCtrlerReturnsFromSnapshots(t *testing.T) {
 	stopEach(t, newer, a, b)
 	restoreA()
 	restoreB()
+	return c
+}
+
+// The ctrler cannot see the groups, and gives the number of a forgotten config to another one.
+func TestCtrlerReusesNumberOfConfig(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := forgetConfig(t)
+	a, b, newer, g := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
+	stopEach(t, g)
+	must(t, c.Start(a, b))
+	must(t, harness.Await(leaderBound, func(ctx context.Context) error {
+		s, err := a.Status(ctx)
+		if err == nil && s.Ctrler.Leader == "" {
+			err = errors.New("the ctrler has no leader")
+		}
+		return err
+	}))
+	cli(t, a, 0, "group", "leave", "1")
+	must(t, c.Start(g, newer))
+	named(t, a, "group 1 has another config .* disk snapshots")
+	group(t, a, "join", "1")
+	awaitCheck(t, a)
+	if got := countNumbered(t, a, "key", 100); got != 100 {
+		t.Errorf("%d of 100 keys are left", got)
+	}
+}
+
+// Only the ctrler returns from snapshots, and has forgotten a config that the groups have applied.
+func TestCtrlerReturnsFromSnapshots(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := forgetConfig(t)
+	a, b, newer := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	must(t, c.Start(a, b))
 	named(t, a, "and the ctrler only .* disk snapshots")
+	refusedWith(t, a, "ctrler recover", "group", "leave", "1")
 	if got := countNumbered(t, a, "key", 100); got != 100 {
 		t.Errorf("%d of 100 keys are served", got)
 	}
