@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -19,8 +20,10 @@ type fakeCtrler struct {
 	host.Ctrler
 	mu     sync.Mutex
 	status consensus.Status
+	state  *placement.State // nil: no cluster has formed
 	newest uint64
 	err    error
+	asked  func() // if not nil, is called once before Newest answers
 }
 
 func (c *fakeCtrler) set(edit func()) {
@@ -48,8 +51,12 @@ func (c *fakeCtrler) Status() consensus.Status {
 	return c.status
 }
 
-func (c *fakeCtrler) Term() uint64            { return c.Status().Term }
-func (c *fakeCtrler) State() *placement.State { return placement.New() }
+func (c *fakeCtrler) Term() uint64 { return c.Status().Term }
+func (c *fakeCtrler) State() *placement.State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return cmp.Or(c.state, placement.New())
+}
 
 func (c *fakeCtrler) Query(num uint64) (shard.Config, error) {
 	if num > c.NewestKnown() {
@@ -68,6 +75,11 @@ func (c *fakeCtrler) leads() error {
 }
 
 func (c *fakeCtrler) Newest(context.Context) (shard.Config, error) {
+	var asked func()
+	c.set(func() { asked, c.asked = c.asked, nil })
+	if asked != nil {
+		asked()
+	}
 	return configNum(c.NewestKnown()), c.leads()
 }
 

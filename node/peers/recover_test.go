@@ -4,7 +4,9 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"shardkv/ctrler/placement"
 	"shardkv/internal/shard"
 	"shardkv/node/peers/catalog"
 )
@@ -42,4 +44,33 @@ func TestRecoveredGroupForgetsLostReplicas(t *testing.T) {
 			t.Errorf("leaders %v, replicas %v, candidates %v: %v", a.Table().Leaders, a.Replicas(1), a.Candidates(1), err)
 		}
 	}, "a", "b")
+}
+
+// noRows is a placement.Tx that stores nothing.
+type noRows struct{ placement.Tx }
+
+func (noRows) Put(_, _ []byte) {}
+
+// If this fails, a node drops its registry because a leader that was just replaced lacks the newest entries.
+func TestHandoverOfCtrlerKeepsTheRegistry(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		cluster := placement.Cluster{ID: "k", Name: "test", Shards: testShards, Placement: placement.Balanced, CtrlerReplicas: 3, GroupReplicas: 3}
+		state, _ := placement.New().Step(noRows{}, placement.CreateCluster{Cluster: cluster})
+		a, old := r.nodes["a"], r.nodes["b"].keep("b", 1)
+		old.set(func() { old.state, old.status.Applied = state, 12 })
+		until(t, "a has the registry", func() bool { return a.Registry().At == 12 })
+		next := r.nodes["c"].keep("b", 1)
+		handOver := func() {
+			old.set(func() { old.status = following("c", 2) })
+			next.set(func() { next.status = leading("c", 2) })
+		}
+		old.set(func() { old.status.Applied, old.asked = 10, handOver })
+		<-time.After(5 * time.Second)
+		if at := a.Registry().At; at != 12 {
+			t.Errorf("the registry went back to index %d", at)
+		}
+
+		next.set(func() { next.state, next.status.Applied = state, 10 })
+		until(t, "a drops what the leader has forgotten", func() bool { return a.Registry().At == 10 })
+	}, "a", "b", "c")
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"shardkv/internal/base/wake"
+	"shardkv/internal/shard"
+	"shardkv/internal/transport"
+	"shardkv/node/peers/rpc"
 	"shardkv/node/peers/topology"
 )
 
@@ -67,12 +70,14 @@ func Verify(ctx context.Context, configs *Configs, registry *RegistryCache) {
 }
 
 // verify compares what this node had before a read barrier with what the leader has after it.
+// It follows no redirect, because only the node that has passed the barrier is sure to lack nothing.
 func verify(ctx context.Context, configs *Configs, registry *RegistryCache, leader string) error {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	own := configs.cache.Newest()
 	at := registry.Get().At
-	newest, err := configs.Newest(ctx)
+	r, err := configs.calls.Ask(ctx, leader, transport.KindNewest, rpc.NewRequest(0), configs.newestHere)
+	newest, err := rpc.Decode(r, err, shard.ReadConfig)
 	if err != nil {
 		return err
 	}
