@@ -85,9 +85,7 @@ func (t *Thread) renewAllowance(bytes int) {
 		t.Abort(errMemory)
 	}
 	t.allowance = t.used + min(max(t.used/2, firstAllowance), max(maxSlack, t.data/4))
-	if t.reserve(t.allowance - firstAllowance); t.used >= largeRun {
-		t.admitLarge()
-	}
+	t.reserve(t.allowance - firstAllowance)
 }
 
 // collectCoroutines ends the suspended coroutines that are unreachable, once there may be many.

@@ -19,8 +19,7 @@ const (
 	maxCalls   = 20_000 // nested calls of one thread
 	maxNesting = 200    // nested pcalls and coroutines
 
-	largeRun   = 4 << 20 // reachable bytes from which a run needs one of largeRuns
-	checkSteps = 1024    // between two looks at the clock
+	checkSteps = 1024 // between two looks at the clock
 )
 
 // Estimated costs. A step is about one instruction of a bytecode interpreter.
@@ -38,11 +37,7 @@ var ErrTime = errors.New("script exceeded its time limit")
 var (
 	errMemory = fmt.Errorf("script exceeded its memory limit (%d MiB, %d MiB a string)", MaxMemory>>20, MaxString>>20)
 	errStack  = fmt.Errorf("script exceeded its stack limit (%d calls, %d pcalls or coroutines)", maxCalls, maxNesting)
-	errBusy   = budget.Refusal("OOM this node is overloaded with large scripts and did not execute the request: try again, or split the script")
 )
-
-// largeRuns bounds how many runs of the process can approach MaxMemory at once.
-var largeRuns = make(chan struct{}, 4)
 
 // meter enforces the limits of one run.
 type meter struct {
@@ -53,7 +48,6 @@ type meter struct {
 	steps    int
 	total    int // steps before those
 	err      error
-	large    bool // the run has one of largeRuns
 
 	used      int // the bytes reachable at the latest measurement, and those charged since
 	allowance int // the value of used from which to measure again
@@ -107,33 +101,6 @@ func (m *meter) timeOut() { m.Abort(fmt.Errorf("%w (%v)", ErrTime, m.limit)) }
 // Extend gives back time that the program did not spend itself.
 func (m *meter) Extend(d time.Duration) { m.deadline = m.deadline.Add(d) }
 
-// admitLarge waits for one of largeRuns, at most as long as the run may take. That is not its own time.
-func (m *meter) admitLarge() {
-	if m.large {
-		return
-	}
-	start, patience := time.Now(), m.limit
-	if end, ok := m.ctx.Deadline(); ok {
-		patience = min(patience, end.Sub(start)/2)
-	}
-	select {
-	case largeRuns <- struct{}{}:
-		m.large = true
-		m.Extend(time.Since(start))
-	case <-m.ctx.Done():
-		m.Abort(m.ctx.Err())
-	case <-time.After(patience):
-		m.Abort(errBusy)
-	}
-}
-
-func (m *meter) leaveLarge() {
-	if m.large {
-		<-largeRuns
-	}
-	m.large = false
-}
-
 // reserve makes the run's part of the lease cover so many bytes.
 func (m *meter) reserve(bytes int) {
 	lease, more := budget.From(m.ctx), int64(bytes-m.reserved)
@@ -143,7 +110,6 @@ func (m *meter) reserve(bytes int) {
 	case more <= 0:
 		return
 	case !lease.TryGrow(more):
-		m.leaveLarge() // the run whose memory this one waits for may need it to finish
 		start := time.Now()
 		if err := lease.Grow(m.ctx, more); err != nil {
 			m.Abort(err)
@@ -154,7 +120,6 @@ func (m *meter) reserve(bytes int) {
 }
 
 func (m *meter) stop() {
-	m.leaveLarge()
 	m.reserve(0)
 	*m = meter{}
 }
