@@ -65,6 +65,7 @@ func overloads() []overload {
 		{name: "MGET", clients: 200, send: same(append([]string{"MGET"}, slices.Repeat([]string{"large"}, 40)...))},
 		{name: "repeated members", clients: 200, send: same([]string{"HRANDFIELD", "small", "-400000"})},
 		{name: "scripts", clients: 200, send: same([]string{"EVAL", "local t = {} for i = 1, 40 do t[i] = redis.call('HGETALL', KEYS[1]) end return t", "1", "heavy"})},
+		{name: "scripts that compute", clients: 300, send: same([]string{"EVAL", "local x = 0 for i = 1, 50000 do x = x + i end", "0"})},
 		{name: "compressed payloads", clients: 200, writes: true, send: restoreCompressed},
 		{name: "slow writes", clients: 1, writes: true, send: same(times(60, "LREM", "long", "1", "none")...)},
 		{name: "slow transactions", clients: 2, deaf: true, send: same(multi(times(20_000, "LPOS", "long", "none")...)...)},
@@ -140,7 +141,7 @@ func (r request) send(conn io.Writer) {
 	w.Flush()
 }
 
-func fillForOverload(t *testing.T, n *harness.Node) {
+func fillForOverload(t testing.TB, n *harness.Node) {
 	c := &harness.Client{Addr: n.Client}
 	defer c.Close()
 	do := func(args ...string) {

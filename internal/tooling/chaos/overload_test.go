@@ -40,6 +40,21 @@ func TestOverload(t *testing.T) {
 	t.Run("1GiB", func(t *testing.T) { run(t, threeWith(oneGiB, 1)) })
 }
 
+// BenchmarkBystander reports how long a bystander's commands wait at most beside each load of TestOverload.
+func BenchmarkBystander(b *testing.B) {
+	c := startForOverload(b, threeWith("", 1))
+	fillForOverload(b, c.Nodes[0])
+	for _, o := range overloads() {
+		b.Run(o.name, func(b *testing.B) {
+			for b.Loop() {
+				for command, wait := range o.run(b, c) {
+					b.ReportMetric(float64(wait.Milliseconds()), command+"-ms")
+				}
+			}
+		})
+	}
+}
+
 // threeWith describes three nodes with the same settings and groups.
 func threeWith(settings string, groups ...int) []harness.Spec {
 	specs := harness.Three(groups...)
@@ -49,7 +64,7 @@ func threeWith(settings string, groups ...int) []harness.Spec {
 	return specs
 }
 
-func startForOverload(t *testing.T, specs []harness.Spec) *harness.Cluster {
+func startForOverload(t testing.TB, specs []harness.Spec) *harness.Cluster {
 	c, err := harness.New(t.TempDir(), harness.Settings{Name: "overload", Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3}, specs...)
 	must(t, err)
 	t.Cleanup(func() {
@@ -63,12 +78,15 @@ func startForOverload(t *testing.T, specs []harness.Spec) *harness.Cluster {
 	return c
 }
 
-func (o overload) run(t *testing.T, c *harness.Cluster) {
+// run returns the bystanders' longest waits, by command.
+func (o overload) run(t testing.TB, c *harness.Cluster) map[string]time.Duration {
 	requests := make([]request, cmp.Or(o.distinct, o.clients))
 	for i := range requests {
 		requests[i] = encodeRequest(o.send(i))
 	}
 	var watchers, clients sync.WaitGroup
+	var mu sync.Mutex
+	waits := map[string]time.Duration{}
 	watching, stop := context.WithCancel(t.Context())
 	for _, n := range c.Nodes {
 		limit := promisedMemory(t, n)
@@ -76,11 +94,17 @@ func (o overload) run(t *testing.T, c *harness.Cluster) {
 		bystander := &harness.Client{Addr: n.Client}
 		_, _, err := bystander.Do("PING") // under the load, this process may be too slow to dial in time
 		must(t, err)
-		watchers.Go(func() { standBy(watching, t, n, bystander) })
+		watchers.Go(func() {
+			slowest := standBy(watching, t, n, bystander)
+			mu.Lock()
+			defer mu.Unlock()
+			for command, wait := range slowest {
+				waits[command] = max(waits[command], wait)
+			}
+		})
 	}
 	loading, cancel := context.WithTimeout(t.Context(), o.length())
 	defer cancel()
-	var mu sync.Mutex
 	outcomes := map[string]int{}
 	for i := range o.clients {
 		clients.Go(func() {
@@ -110,6 +134,7 @@ func (o overload) run(t *testing.T, c *harness.Cluster) {
 	for _, n := range c.Nodes {
 		must(t, harness.Await(overloadDrain, func(ctx context.Context) error { return budgetIsFree(ctx, n) }))
 	}
+	return waits
 }
 
 // client repeats its request until ctx ends, and reports how each ended.
@@ -175,27 +200,29 @@ func skipReply(r *bufio.Reader) (refusal string, err error) {
 	return refusal, err
 }
 
-// standBy sends small commands, a transaction and a script until ctx ends.
-func standBy(ctx context.Context, t *testing.T, n *harness.Node, c *harness.Client) {
+// standBy sends small commands, a transaction and a script until ctx ends. It returns the longest wait of each.
+func standBy(ctx context.Context, t testing.TB, n *harness.Node, c *harness.Client) map[string]time.Duration {
 	key := "bystander:" + n.Name
 	defer c.Close()
-	var slowest time.Duration
+	slowest := map[string]time.Duration{}
 	for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
 		for _, request := range [][][]string{
-			{{"SET", key, "1"}}, {{"GET", key}}, {{"MULTI"}, {"INCR", key}, {"GET", key}, {"EXEC"}},
+			{{"PING"}}, {{"SET", key, "1"}}, {{"GET", key}}, {{"MULTI"}, {"INCR", key}, {"GET", key}, {"EXEC"}},
 			{{"EVAL", "return redis.call('GET', KEYS[1])", "1", key}},
 		} {
 			start := time.Now()
 			if r := c.Pipeline(request...); r[len(r)-1].Err != nil {
 				t.Errorf("the bystander's %s at %s: %v", request[0][0], n.Name, r[len(r)-1].Err)
 			}
-			slowest = max(slowest, time.Since(start))
+			command := request[0][0]
+			slowest[command] = max(slowest[command], time.Since(start).Round(time.Millisecond))
 		}
 	}
-	t.Logf("%s: the bystander waited %v at most", n.Name, slowest.Round(time.Millisecond))
+	t.Logf("%s: the bystander waited %v at most", n.Name, slowest)
+	return slowest
 }
 
-func promisedMemory(t *testing.T, n *harness.Node) int64 {
+func promisedMemory(t testing.TB, n *harness.Node) int64 {
 	stdout, stderr, _ := n.CLI(time.Minute, "check", "-o", "json", n.File)
 	var check struct {
 		Memory int64 `json:"memory_bytes"`
@@ -208,7 +235,7 @@ func promisedMemory(t *testing.T, n *harness.Node) int64 {
 
 // capMemory kills a node that passes its limit, as the kernel would in a container. That
 // drops mapped files first, so they do not count.
-func capMemory(ctx context.Context, t *testing.T, n *harness.Node, limit int64) {
+func capMemory(ctx context.Context, t testing.TB, n *harness.Node, limit int64) {
 	var peak int64
 	for tick := time.Tick(10 * time.Millisecond); ctx.Err() == nil; <-tick {
 		_, anonymous, err := n.RSS()

@@ -236,7 +236,7 @@ func (w *world) of(gid int) (list []*member) {
 	return list
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
