@@ -5,34 +5,36 @@
 //	client := once.Enable(redis.NewFailoverClient(options))
 //
 // The client then sends its commands, pipelines, transactions and scripts behind the prefix ONCE. It
-// repeats them after a lost connection, its own timeout, -TIMEOUT, -TRYAGAIN or -CLUSTERDOWN. If a
-// failure ends a Watch before its transaction has run, the program gets [redis.TxFailedErr], as for a conflict.
+// repeats them after a lost connection, its own timeout, -TIMEOUT, -TRYAGAIN, -CLUSTERDOWN or -READONLY,
+// in place of MaxRetries. If a failure ends a Watch before its transaction has run, the program gets
+// [redis.TxFailedErr], as for a conflict. For plain Redis, set ONCE_OFF=1 in the environment.
 //
 // What it cannot cover:
 //
-//   - After a minute of failures, or when its context ends, a command fails. The write has then run once or not at all.
+//   - A command gets [ErrUnknown] if it still fails a minute after it was first sent, or if it is a PUBLISH or a flush
+//     outside a transaction and fails once it is sent. The outcome is also unknown if its context ends.
 //   - A repeated write whose reply exceeded 64 KiB gets ONCELONG. It has run, but its reply is lost.
-//   - A PUBLISH outside a transaction, or a flush, may run twice.
 //   - A pipeline is repeated from its first failed command. Later writes that have already run stay
 //     ahead of that one, and a repeated read may see them.
 //   - A [redis.Conn], and a plain pipeline of a [redis.Tx], fail with their connection. go-redis also
 //     closes that if EXEC gets -TIMEOUT, -TRYAGAIN or -CLUSTERDOWN.
 //   - Only the first transaction of a Tx is covered in full. If a failure keeps a later one from running,
 //     that one gets [ErrNotRun], since TxFailedErr would make the program repeat the first.
-//   - On a Conn or a client from WithTimeout, such a transaction gets one of these two errors,
-//     since a hook cannot tell these from a Tx.
+//     A Conn or a client from WithTimeout gets these two errors too, since a hook cannot tell it from a Tx.
 //   - Once a Tx has lost its connection, its commands use the pool for pipelines. So do not turn that
 //     pool off, and let a blocking command of a Tx wait less than ReadTimeout.
 //   - Reads bypass the client-side cache.
-//   - It does not cover ClusterClient, Ring, or SELECT or MULTI sent as single commands.
+//   - It does not cover ClusterClient, Ring, FullDuplex, CLIENT, or SELECT or MULTI sent as single commands.
 package once
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"slices"
@@ -45,18 +47,31 @@ import (
 )
 
 const (
-	// limit is how long a command is repeated. It must be well below the nodes' client.once_window.
-	limit        = time.Minute
 	firstPause   = 50 * time.Millisecond
 	longestPause = time.Second
+	prefixWords  = 3        // ONCE, the id and the number
+	maxKeyBytes  = 32 << 10 // A script may list something longer as a key, but the nodes take it for data.
 )
 
-// ErrNotRun says that a failure has kept a transaction from running, and that it never will.
-var ErrNotRun = errors.New("once: the connection failed, and the transaction has not run")
+var (
+	// Limit is how long after its first sending a command may be repeated. It must be well below the nodes' client.once_window.
+	Limit = time.Minute
+	// ErrUnknown says that a command has run once or not at all.
+	ErrUnknown = errors.New("once: the outcome is unknown")
+	// ErrNotRun says that a failure has kept a transaction from running, and that it never will.
+	ErrNotRun = errors.New("once: the connection failed, and the transaction has not run")
+)
 
 // Enable adds a hook to client and returns client. Call it before the client is used, and after
 // any other AddHook: a later one makes transactions behave as on a client from WithTimeout.
 func Enable(client *redis.Client) *redis.Client {
+	if os.Getenv("ONCE_OFF") == "1" {
+		return client
+	}
+	if auto := client.Options().AutoPipelineOptions; auto != nil && auto.FullDuplex {
+		panic("once: FullDuplex sends commands before they get their prefix: turn it off")
+	}
+	client.Options().MaxRetries = 0 // go-redis would repeat any command, however late.
 	h := &hook{client: client}
 	client.AddHook(h)
 	h.added.Store(true)
@@ -69,17 +84,7 @@ type hook struct {
 	added  atomic.Bool
 }
 
-// DialHook hides the ErrClosed of a sentinel's client, which another dial may close when that sentinel fails.
-// It would pass for the end of the program's client, and the command would not be repeated.
-func (h *hook) DialHook(next redis.DialHook) redis.DialHook {
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := next(ctx, network, addr)
-		if errors.Is(err, redis.ErrClosed) {
-			return nil, &net.OpError{Op: "dial", Net: network, Err: net.ErrClosed}
-		}
-		return conn, err
-	}
-}
+func (h *hook) DialHook(next redis.DialHook) redis.DialHook { return next }
 
 func (h *hook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	var watching atomic.Bool
@@ -93,167 +98,139 @@ func (h *hook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		if isHandshake(cmd) {
 			return next(ctx, cmd)
 		}
-		sequences := idle.take(1)
-		defer idle.put(sequences)
-		covered := cover(sequences[0].prefix(), cmd)
-		err := retry(ctx, []redis.Cmder{cmd}, func() error { return next(ctx, covered) })
-		if watching.Load() && isBroken(err) {
-			return h.outsideTx(ctx, cmd.Name(), covered)
+		prefix := takePrefix()
+		defer release(prefix)
+		covered := cover(prefix, cmd)
+		err := retry(ctx, []redis.Cmder{covered}, func(ctx context.Context) error { return next(ctx, covered) })
+		if !watching.Load() || !isBroken(err) {
+			return err
 		}
-		return err
+		// A Tx has lost its connection and its watches, so a later transaction fails by itself. TxFailedErr
+		// for any other command would make the program repeat that, or an earlier transaction, which may have run.
+		switch cmd.Name() {
+		case "watch":
+			return redis.TxFailedErr
+		case "unwatch":
+			return nil
+		}
+		return h.do(ctx, covered)
 	}
-}
-
-// outsideTx runs a command of a Tx that has lost its connection, and with it its watches. A later
-// transaction of that Tx fails by itself. TxFailedErr from here would make the program repeat this
-// command, or an earlier transaction, which may have run.
-func (h *hook) outsideTx(ctx context.Context, name string, cmd redis.Cmder) error {
-	switch name {
-	case "watch":
-		return redis.TxFailedErr
-	case "unwatch":
-		return nil
-	}
-	pipe := h.client.Pipeline() // See do.
-	_ = pipe.Process(ctx, cmd)  // This only queues the command.
-	_, err := pipe.Exec(ctx)
-	return err
 }
 
 func (h *hook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	mayWatch := h.added.Load()
-	var hasRun atomic.Bool // An earlier transaction may have taken effect.
+	var hasRun atomic.Bool
 	return func(ctx context.Context, cmds []redis.Cmder) error {
-		switch {
-		case !slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return !isHandshake(cmd) }):
+		if !slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return !isHandshake(cmd) }) {
 			return next(ctx, cmds)
-		case cmds[0].Name() == "multi" && cmds[len(cmds)-1].Name() == "exec":
-			notRun := error(redis.TxFailedErr)
-			if hasRun.Load() {
-				notRun = ErrNotRun
-			}
-			err := h.transaction(ctx, next, cmds, mayWatch, notRun)
-			if !errors.Is(err, redis.TxFailedErr) {
-				hasRun.Store(true)
-			}
-			return err
-		default:
+		}
+		if cmds[0].Name() != "multi" || cmds[len(cmds)-1].Name() != "exec" {
 			return pipeline(ctx, next, cmds)
 		}
+		err := h.transaction(ctx, next, cmds, mayWatch, hasRun.Load())
+		hasRun.CompareAndSwap(false, !errors.Is(err, redis.TxFailedErr))
+		return err
 	}
 }
 
 func pipeline(ctx context.Context, next redis.ProcessPipelineHook, cmds []redis.Cmder) error {
-	sequences := idle.take(len(cmds))
-	defer idle.put(sequences)
 	rest := make([]redis.Cmder, len(cmds))
 	for i, cmd := range cmds {
-		rest[i] = cover(sequences[i].prefix(), cmd)
+		prefix := takePrefix()
+		defer release(prefix)
+		rest[i] = cover(prefix, cmd)
 	}
-	err := retry(ctx, cmds, func() error {
-		if err := send(ctx, next, rest); err == nil {
-			return nil
-		}
+	err := retry(ctx, cmds, func(ctx context.Context) error {
+		_ = next(ctx, rest) // The commands have the errors.
 		first := slices.IndexFunc(rest, func(cmd redis.Cmder) bool { return isTransient(cmd.Err()) })
 		if first < 0 {
 			return nil
 		}
-		rest = rest[first:]
-		return rest[0].Err()
+		failure := rest[first].Err()
+		if rest = slices.DeleteFunc(rest[first:], isSpent); len(rest) == 0 {
+			return nil
+		}
+		return failure
 	})
-	if err != nil {
-		return err
+	for _, cmd := range cmds {
+		cmd.SetErr(explain(cmd.Err()))
+		err = cmp.Or(err, cmd.Err())
 	}
-	return firstError(cmds)
+	return err
 }
 
-// transaction runs the commands from MULTI to EXEC. It returns notRun if a failure ends their watches.
-func (h *hook) transaction(ctx context.Context, next redis.ProcessPipelineHook, cmds []redis.Cmder, mayWatch bool, notRun error) error {
-	sequences := idle.take(1)
-	defer idle.put(sequences)
-	prefix := sequences[0].prefix()
+// transaction runs the commands from MULTI to EXEC. hasRun says that an earlier transaction may have taken effect.
+func (h *hook) transaction(ctx context.Context, next redis.ProcessPipelineHook, cmds []redis.Cmder, mayWatch, hasRun bool) error {
+	prefix := takePrefix()
+	defer release(prefix)
 	for _, cmd := range cmds {
-		if hasPrefix(cmd) {
+		if len(wordsOf(cmd)) < len(cmd.Args()) { // The command has a prefix of its own.
 			prefix = cmd.Args()[:prefixWords]
 		}
 	}
 	exec := len(cmds) - 1
-	covered := slices.Clone(cmds)
-	covered[exec] = cover(prefix, cmds[exec])
+	covered := append(slices.Clone(cmds[:exec]), cover(prefix, cmds[exec]))
 	if !mayWatch {
-		return retry(ctx, cmds, func() error { return send(ctx, next, covered) })
+		return retry(ctx, cmds, func(ctx context.Context) error {
+			setErrors(cmds, nil) // go-redis would keep those of the last attempt.
+			return next(ctx, covered)
+		})
 	}
-	err := send(ctx, next, covered)
+	inTime, stop := context.WithDeadline(ctx, newDeadline())
+	defer stop()
+	err := next(ctx, covered)
 	if !isTransient(err) && !isBroken(err) {
-		return err
+		return explain(err)
 	}
 
 	// The watches are gone, so the transaction may be repeated only to get its stored reply.
 	queued := cmds[1:exec]
-	if err := h.cancel(ctx, prefix, queued); !redis.HasErrorPrefix(err, "ONCE ") {
-		if err == nil {
-			err = notRun
+	err = h.cancel(inTime, prefix, queued)
+	switch {
+	case redis.HasErrorPrefix(err, "ONCE "):
+		repeat := h.client.TxPipeline()
+		for _, cmd := range queued {
+			_ = repeat.Process(ctx, cover(prefix, cmd)) // This only queues the command.
 		}
-		setErrors(cmds, err)
+		_, err = repeat.Exec(ctx)
 		return err
+	case err != nil:
+		err = fmt.Errorf("%w: %w", ErrUnknown, err)
+	case hasRun:
+		err = ErrNotRun
+	default:
+		err = redis.TxFailedErr
 	}
-	setErrors(cmds, nil)
-	repeat := h.client.TxPipeline()
-	for _, cmd := range queued {
-		_ = repeat.Process(ctx, cover(prefix, cmd)) // This only queues the command.
-	}
-	_, err = repeat.Exec(ctx)
+	setErrors(cmds, err)
 	return err
 }
 
 // cancel makes sure that a transaction never runs, or returns the error ONCE if it already has.
 // An empty script takes the transaction's number, in the shard of its first key.
 func (h *hook) cancel(ctx context.Context, prefix []any, queued []redis.Cmder) error {
-	keys, err := h.firstKey(ctx, queued)
-	if err != nil {
-		return err
-	}
-	return h.do(ctx, slices.Concat(prefix, []any{"eval", "return 0", len(keys)}, keys)).Err()
-}
-
-// firstKey returns a slice of the commands' first key, which is empty if they have none.
-func (h *hook) firstKey(ctx context.Context, cmds []redis.Cmder) ([]any, error) {
-	for _, cmd := range cmds {
-		words := cmd.Args()
-		if hasPrefix(cmd) {
-			words = words[prefixWords:]
-		}
-		if strings.EqualFold(fmt.Sprint(words[0]), "spublish") {
+	keys := []any{0} // how many, and their names
+	for _, cmd := range queued {
+		if nameOf(cmd) == "spublish" {
 			continue // GETKEYS would name its channel.
 		}
-		keys, err := h.do(ctx, append([]any{"command", "getkeys"}, words...)).Slice()
+		found := redis.NewStringSliceCmd(ctx, append([]any{"command", "getkeys"}, cmd.Args()...)...)
+		err := h.do(ctx, found)
 		keyless := redis.HasErrorPrefix(err, "The command has no key") || redis.HasErrorPrefix(err, "Invalid arguments")
 		if err != nil && !keyless {
-			return nil, err
+			return err
 		}
-		if len(keys) > 0 {
-			return keys[:1], nil
+		if i := slices.IndexFunc(found.Val(), func(key string) bool { return len(key) <= maxKeyBytes }); i >= 0 {
+			keys = []any{1, found.Val()[i]}
+			break
 		}
 	}
-	return nil, nil
+	return h.do(ctx, redis.NewCmd(ctx, slices.Concat(prefix, []any{"eval", "return 0"}, keys)...))
 }
 
 // do sends a command as a pipeline. Those have a pool of their own, while each connection of the
 // main pool may be held by a Tx that waits for this command.
-func (h *hook) do(ctx context.Context, args []any) *redis.Cmd {
-	pipe := h.client.Pipeline()
-	cmd := pipe.Do(ctx, args...)
-	_, _ = pipe.Exec(ctx) // The command has the error.
-	return cmd
-}
-
-// send makes one attempt. If it returns an error, at least one of the commands has one.
-func send(ctx context.Context, next redis.ProcessPipelineHook, cmds []redis.Cmder) error {
-	setErrors(cmds, nil) // go-redis would keep those of the last attempt.
-	err := next(ctx, cmds)
-	if err != nil && firstError(cmds) == nil {
-		setErrors(cmds, err)
-	}
+func (h *hook) do(ctx context.Context, cmd redis.Cmder) error {
+	_, err := h.client.Pipelined(ctx, func(pipe redis.Pipeliner) error { return pipe.Process(ctx, cmd) })
 	return err
 }
 
@@ -263,38 +240,72 @@ func setErrors(cmds []redis.Cmder, err error) {
 	}
 }
 
-func firstError(cmds []redis.Cmder) error {
-	for _, cmd := range cmds {
-		if err := cmd.Err(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// retry repeats an attempt to send cmds until limit has passed since its first failure.
-func retry(ctx context.Context, cmds []redis.Cmder, attempt func() error) error {
-	var deadline time.Time
+// retry repeats an attempt to send cmds until Limit has passed. Later their records may be gone.
+func retry(ctx context.Context, cmds []redis.Cmder, attempt func(context.Context) error) error {
+	deadline := newDeadline()
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		start := time.Now()
-		err := attempt()
-		if !isTransient(err) || slices.ContainsFunc(cmds, redis.Cmder.NoRetry) {
+		err := attempt(ctx)
+		if errors.Is(err, redis.ErrClosed) && isClosed(attempt) {
 			return err
 		}
-		// A blocking command that has waited this long has met a new failure.
-		blocked := time.Since(start) > limit && !os.IsTimeout(err)
-		if deadline.IsZero() || blocked {
-			deadline = time.Now().Add(limit)
+		if !isTransient(err) {
+			return explain(err)
 		}
-		if time.Now().After(deadline) {
-			return err
+		// A blocking command has not been failing for as long as it was meant to wait.
+		if excess := time.Since(start) - Limit/2; len(cmds) == 1 && excess > 0 && excess < waitOf(cmds[0]) {
+			deadline = newDeadline()
 		}
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		if time.Now().After(deadline) || slices.ContainsFunc(cmds, redis.Cmder.NoRetry) || isSpent(cmds[0]) {
+			return explain(err)
+		}
 	}
+}
+
+// newDeadline goes by the wall clock, since the monotonic one stops while the host is suspended.
+func newDeadline() time.Time { return time.Now().Round(0).Add(Limit) }
+
+// explain returns what the program gets for the error of a last attempt.
+func explain(err error) error {
+	switch {
+	case isTransient(err):
+		return fmt.Errorf("%w: %w", ErrUnknown, err)
+	case redis.HasErrorPrefix(err, "unknown command 'once'"):
+		return errors.New("once: this server is not shardkv: set ONCE_OFF=1 in the environment")
+	}
+	return err
+}
+
+// waitOf returns how long a command asks to block.
+func waitOf(cmd redis.Cmder) time.Duration {
+	var timeout string
+	switch words := wordsOf(cmd); nameOf(cmd) {
+	case "blpop", "brpop", "brpoplpush", "blmove", "bzpopmin", "bzpopmax":
+		timeout = lower(words[len(words)-1]) + "s"
+	case "blmpop", "bzmpop":
+		timeout = lower(words[min(1, len(words)-1)]) + "s"
+	case "xread", "xreadgroup":
+		block := slices.IndexFunc(words[:len(words)-1], func(word any) bool { return lower(word) == "block" })
+		timeout = lower(words[block+1]) + "ms"
+	}
+	wait, err := time.ParseDuration(timeout)
+	if err == nil && wait == 0 {
+		return math.MaxInt64
+	}
+	return wait
+}
+
+// isClosed says whether ErrClosed is about the client, and not about a new connection or a sentinel's
+// client. Only a closed client gives that error before it looks at the context.
+func isClosed(attempt func(context.Context) error) bool {
+	ended, end := context.WithCancel(context.Background())
+	end()
+	return errors.Is(attempt(ended), redis.ErrClosed)
 }
 
 func isTransient(err error) bool {
@@ -302,13 +313,11 @@ func isTransient(err error) bool {
 		return false
 	}
 	_, isNetwork := errors.AsType[net.Error](err)
-	if isNetwork || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return true
-	}
-	if errors.Is(err, redis.ErrPoolTimeout) || strings.HasPrefix(err.Error(), "redis: all sentinels") {
-		return true
-	}
-	return redis.HasErrorPrefix(err, "TIMEOUT ") || redis.IsTryAgainError(err) || redis.IsClusterDownError(err)
+	causes := []error{io.EOF, io.ErrUnexpectedEOF, redis.ErrClosed, redis.ErrPoolTimeout}
+	texts := []string{"TIMEOUT ", "TRYAGAIN ", "CLUSTERDOWN ", "READONLY ", "LOADING ", "ERR max number of clients", "redis: all sentinels"}
+	return isNetwork ||
+		slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) }) ||
+		slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(err.Error(), text) })
 }
 
 // isBroken says whether a Tx or Conn has lost its connection. The error's type is not exported.
@@ -321,63 +330,68 @@ func isHandshake(cmd redis.Cmder) bool {
 	return slices.Contains([]string{"hello", "auth", "select", "readonly", "client"}, cmd.Name())
 }
 
-// prefixWords counts ONCE, the id and the number.
-const prefixWords = 3
-
 // prefixed is a command with other arguments. The command inside still gets the reply.
 type prefixed struct {
 	redis.Cmder
 	args []any
+	sent bool
 }
 
-func (p prefixed) Name() string { return "once" }
-func (p prefixed) Args() []any  { return p.args }
+func (p *prefixed) Name() string { return "once" }
 
-func hasPrefix(cmd redis.Cmder) bool { return cmd.Name() == "once" && len(cmd.Args()) > prefixWords }
+// Args is called by go-redis when it writes the command.
+func (p *prefixed) Args() []any {
+	p.sent = true
+	return p.args
+}
 
-// cover puts the prefix before a command, unless the program has given it one.
-func cover(prefix []any, cmd redis.Cmder) redis.Cmder {
-	if hasPrefix(cmd) {
-		return cmd
+// isSpent says whether a command has been sent that ONCE would not keep from running again.
+func isSpent(cmd redis.Cmder) bool {
+	p, ok := cmd.(*prefixed)
+	return ok && p.sent && slices.Contains([]string{"publish", "spublish", "flushdb", "flushall"}, nameOf(p))
+}
+
+// cover puts the prefix before a command. If that has a prefix already, the nodes go by that one.
+func cover(prefix []any, cmd redis.Cmder) *prefixed {
+	return &prefixed{Cmder: cmd, args: slices.Concat(prefix, cmd.Args())}
+}
+
+// wordsOf returns the arguments of a command behind its prefixes.
+func wordsOf(cmd redis.Cmder) []any {
+	words := cmd.Args()
+	for len(words) > prefixWords && lower(words[0]) == "once" {
+		words = words[prefixWords:]
 	}
-	return prefixed{cmd, slices.Concat(prefix, cmd.Args())}
+	return words
 }
 
-// sequence is an id, and the last number that was used with it.
-type sequence struct {
-	id     string
+func nameOf(cmd redis.Cmder) string { return lower(wordsOf(cmd)[0]) }
+
+func lower(word any) string { return strings.ToLower(fmt.Sprint(word)) }
+
+// ids holds the ids that no command is using, and the last number. The cluster keeps a record for each
+// id and shard, so ids are reused. A sync.Pool would drop them at each garbage collection.
+var ids struct {
+	sync.Mutex
+	idle   []string
 	number int64
 }
 
-func (s sequence) prefix() []any { return []any{"once", s.id, s.number} }
-
-// idle holds the ids that no command is using. The cluster keeps a record for each id and shard, so
-// they are reused. A sync.Pool would drop them at each garbage collection.
-var idle sequencePool
-
-type sequencePool struct {
-	mu        sync.Mutex
-	sequences []sequence
+// takePrefix returns a prefix with a new number. Nothing else uses its id until release.
+func takePrefix() []any {
+	ids.Lock()
+	defer ids.Unlock()
+	if len(ids.idle) == 0 {
+		ids.idle = append(ids.idle, rand.Text())
+	}
+	id := ids.idle[len(ids.idle)-1]
+	ids.idle = ids.idle[:len(ids.idle)-1]
+	ids.number++
+	return []any{"once", id, ids.number}
 }
 
-// take lends count ids, each with a new number.
-func (p *sequencePool) take(count int) []sequence {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.sequences) < count {
-		p.sequences = append(p.sequences, sequence{id: rand.Text()})
-	}
-	left := len(p.sequences) - count
-	taken := slices.Clone(p.sequences[left:])
-	p.sequences = p.sequences[:left]
-	for i := range taken {
-		taken[i].number++
-	}
-	return taken
-}
-
-func (p *sequencePool) put(sequences []sequence) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.sequences = append(p.sequences, sequences...)
+func release(prefix []any) {
+	ids.Lock()
+	defer ids.Unlock()
+	ids.idle = append(ids.idle, prefix[1].(string))
 }

@@ -7,22 +7,23 @@
 //   const redis = once(new Redis({ name: "mymaster", sentinels, failoverDetector: true }));
 //
 // The client then sends its commands, pipelines, transactions and scripts behind the prefix ONCE. It
-// repeats them in their order after a lost connection, -TIMEOUT, -TRYAGAIN or -CLUSTERDOWN. If a
+// repeats them in their order after a lost connection, -TIMEOUT, -TRYAGAIN, -CLUSTERDOWN or -READONLY,
+// in place of `maxRetriesPerRequest`, `enableOfflineQueue` and `autoResendUnfulfilledCommands`. If a
 // failure ends a WATCH before its transaction has run, exec() gives null, as for a conflict.
 // Duplicates of the client are covered too, so it can be BullMQ's `connection`.
+// For plain Redis, set ONCE_OFF=1 in the environment.
 //
 // What it cannot cover:
 //
-// - After a minute of failures a command is rejected. The write has then run once or not at all.
-//   That limit takes the place of `maxRetriesPerRequest` and `enableOfflineQueue`.
+// - A command that still fails a minute after it was first sent gets an OutcomeUnknownError. So does a
+//   PUBLISH or a flush outside a transaction, if it fails once it is sent. It has then run once or not at all.
+//   The same holds after `commandTimeout`, and if the client ends because `retryStrategy` gives up.
 // - A repeated write whose reply exceeded 64 KiB gets ONCELONG. It has run, but its reply is lost.
-// - A PUBLISH outside a transaction, or a flush, may run twice.
 // - Writes that were sent behind a failed command and have already run stay ahead of it, and a
 //   repeated read may see them.
-// - Only `failoverDetector` or `socketTimeout` frees the client from a frozen node. `commandTimeout`
-//   and `blockingTimeout` abandon a command, whose outcome is then unknown.
+// - Only `failoverDetector` or `socketTimeout` frees the client from a frozen node.
 // - The client still emits "error" when a connection fails.
-// - It does not cover Redis.Cluster.
+// - It refuses Redis.Cluster and `blockingTimeout`.
 
 import { randomUUID } from "node:crypto";
 import { Command } from "ioredis";
@@ -39,11 +40,15 @@ import { Command } from "ioredis";
  * @property {number} [watchedAt] How many failures there had been when its keys were watched.
  * @property {Sequence} [sequence] Is set by the first attempt.
  * @property {Result[]} [results] Those of the last attempt, one for each command.
- * @property {number} [deadline] Is set by the first failure.
+ * @property {number} [deadline] When it is given up, by the wall clock. The monotonic one stops while the host is suspended.
  */
 
 const PAUSE_MS = 200;
-const TRANSIENT = /^(TIMEOUT|TRYAGAIN|CLUSTERDOWN) /;
+/** A script may list something longer as a key, but the nodes take it for data. */
+const MAX_KEY_BYTES = 32 << 10;
+const TRANSIENT = /^(TIMEOUT|TRYAGAIN|CLUSTERDOWN|READONLY) /;
+/** ONCE would not keep these from running again. */
+const UNREPEATABLE = /^(s?publish|flushdb|flushall)$/i;
 /** ioredis sends these while it connects. */
 const HANDSHAKE = /^(hello|auth|select|client|readonly|info)$/i;
 /** These change the state of the connection, which ioredis restores by itself. */
@@ -58,13 +63,18 @@ const covered = new WeakSet();
  * Changes a client and returns it.
  * @template {Redis} Client
  * @param {Client} redis
- * @param {number} limitMs How long a command is repeated. It must be well below the nodes' `client.once_window`.
+ * @param {number} limitMs How long after its first sending a command may be repeated. It must be well
+ *   below the nodes' `client.once_window`.
  * @returns {Client}
  */
 export function once(redis, limitMs = 60_000) {
   if (redis.isCluster) throw new TypeError("once needs a Redis, not a Cluster");
-  if (covered.has(redis)) return redis;
+  if (covered.has(redis) || process.env.ONCE_OFF === "1") return redis;
+  if (redis.options.blockingTimeout) {
+    throw new TypeError("once: blockingTimeout reports no element for a pop that may take one: use socketTimeout");
+  }
   covered.add(redis);
+  Object.assign(redis.options, { maxRetriesPerRequest: null, enableOfflineQueue: true, autoResendUnfulfilledCommands: true });
 
   const sender = new Sender(redis, limitMs);
   redis.sendCommand = (command, pipeline) => {
@@ -74,6 +84,11 @@ export function once(redis, limitMs = 60_000) {
   const duplicate = redis.duplicate.bind(redis);
   redis.duplicate = /** @type {Client["duplicate"]} */ ((options) => once(duplicate(options), limitMs));
   return redis;
+}
+
+/** The command has run once or not at all. */
+export class OutcomeUnknownError extends Error {
+  name = "OutcomeUnknownError";
 }
 
 class ConnectionClosed extends Error {
@@ -133,6 +148,8 @@ class Sender {
   #copies = new Set();
   /** @type {WeakSet<Command>} Stateful commands that ioredis has got, and may send again. */
   #handedOver = new WeakSet();
+  /** @type {object | undefined} The last socket on which ioredis has sent its first commands. */
+  #greeted;
   /** @type {Command[] | undefined} The commands since MULTI. */
   #transaction;
   /** @type {number | undefined} The value of #failures at the first WATCH. */
@@ -149,9 +166,10 @@ class Sender {
     this.#redis = redis;
     this.#limitMs = limitMs;
     this.#sendCommand = redis.sendCommand.bind(redis);
+    redis.prependListener("connect", () => (this.#greeted = redis.stream));
     redis.on("ready", () => this.#flush());
     redis.on("close", () => this.#dropCopies());
-    redis.on("end", () => this.#rejectAll());
+    redis.on("end", () => this.#rejectAll(new ConnectionClosed()));
   }
 
   /**
@@ -160,10 +178,14 @@ class Sender {
    * @param {object} [pipeline]
    */
   accept(command, pipeline) {
-    const connecting = this.#redis.status === "connect" && HANDSHAKE.test(command.name);
+    const { commandTimeout } = this.#redis.options;
+    if (typeof commandTimeout === "number") command.setTimeout(commandTimeout);
     if (command instanceof Copy) {
       if (this.#copies.has(command)) this.#sendCommand(command);
-    } else if (this.#handedOver.has(command) || (connecting && !pipeline)) {
+    } else if (this.#handedOver.has(command)) {
+      this.#sendCommand(command);
+    } else if (!pipeline && this.#isHandshake(command)) {
+      command.promise.catch((error) => hasMessage(error, /^(WRONGPASS|NOAUTH) /) && this.#rejectAll(error));
       this.#sendCommand(command);
     } else if (this.#transaction || hasName(command, "multi")) {
       this.#addToTransaction(command, pipeline);
@@ -172,6 +194,14 @@ class Sender {
       if (hasName(command, "unwatch") || hasName(command, "reset")) this.#watchedAt = undefined;
       this.#submit({ commands: [command], pipeline });
     }
+  }
+
+  /** @param {Command} command */
+  #isHandshake(command) {
+    const { status, stream } = this.#redis;
+    if (status !== "connect" || !HANDSHAKE.test(command.name)) return false;
+    // ioredis sends its own SELECT before it emits "connect". The program's must wait for its turn.
+    return !hasName(command, "select") || this.#greeted !== stream;
   }
 
   /**
@@ -197,6 +227,7 @@ class Sender {
     if (this.#redis.status === "end") return this.#finish(request);
     // A failure to connect is reported as an event.
     if (this.#redis.status === "wait") this.#redis.connect().catch(() => {});
+    request.deadline = Date.now() + this.#limitMs;
     this.#waiting.add(request);
     this.#flush();
   }
@@ -206,8 +237,17 @@ class Sender {
     for (const request of this.#waiting) {
       const [command] = request.commands;
       const stateful = STATEFUL.test(command.name);
+      const offline = this.#redis.status !== "ready" || !this.#redis.stream.writable;
+      const overdue = (offline || request.sequence) && Date.now() > Number(request.deadline);
+      const timedOut = !stateful && request.commands.at(-1)?.isSettled;
+      if (overdue || timedOut) {
+        this.#failures++; // It may be a WATCH.
+        this.#waiting.delete(request);
+        this.#finish(request);
+        continue;
+      }
       // A stateful command waits until nothing before it can need repeating.
-      const held = stateful ? this.#running.size > 0 : this.#redis.status !== "ready";
+      const held = stateful ? this.#running.size > 0 : offline;
       if (held || this.#failed.length > 0) break;
       this.#waiting.delete(request);
       if (stateful) {
@@ -222,34 +262,33 @@ class Sender {
     }
   }
 
-  /** Puts the failed requests before the waiting ones, and gives up those that are overdue. */
+  /** Puts the failed requests before the waiting ones. */
   #retry() {
     this.#timer = undefined;
     if (this.#running.size > 0) return; // These may fail too. The last of them sets the timer again.
+    const atStandby = this.#failed.some(({ results }) => hasMessage(reasonOf(results?.at(-1)), /^READONLY /));
     this.#waiting = new Set([...this.#failed, ...this.#waiting]);
     this.#failed = [];
-    const now = performance.now();
-    for (const request of this.#waiting) {
-      request.deadline ??= now + this.#limitMs;
-      if (now >= request.deadline) {
-        this.#waiting.delete(request);
-        this.#finish(request);
-      }
-    }
+    // A new connection may reach the new primary.
+    if (atStandby && this.#redis.status === "ready") this.#redis.disconnect(true);
     this.#flush();
   }
 
   /** @param {Request} request */
   async #run(request) {
+    const [command] = request.commands;
+    const start = Date.now();
+    if (!request.sequence) request.deadline = start + this.#limitMs;
     this.#running.add(request);
-    const start = performance.now();
     request.results = await this.#attempt(request);
     if (!this.#running.delete(request)) return; // The client has ended.
 
     const behindFailure = request.pipeline && request.pipeline === this.#failed.at(-1)?.pipeline;
-    if (behindFailure || isTransient(request.results.at(-1))) {
-      // A blocking command that has waited this long has met a new failure.
-      if (performance.now() - start > this.#limitMs) request.deadline = undefined;
+    const failed = behindFailure || isTransient(reasonOf(request.results.at(-1)));
+    if (failed && !UNREPEATABLE.test(String(wordsOf(command)[0]))) {
+      // A blocking command has not been failing for as long as it was meant to wait.
+      const excess = Date.now() - start - this.#limitMs / 2;
+      if (excess > 0 && excess < waitOf(command)) request.deadline = Date.now() + this.#limitMs;
       this.#failures++;
       this.#failed.push(request);
     } else {
@@ -299,11 +338,13 @@ class Sender {
    */
   async #firstKey(commands) {
     for (const command of commands) {
-      const words = hasName(command, "once") ? command.args.slice(2) : [command.name, ...command.args];
+      const words = wordsOf(command);
       if (/^spublish$/i.test(String(words[0]))) continue; // GETKEYS would name its channel.
       try {
+        /** @type {Buffer[]} */
         const keys = await this.#call("command", ["getkeys", ...words]);
-        if (keys.length > 0) return [keys[0]];
+        const key = keys.find(({ length }) => length <= MAX_KEY_BYTES);
+        if (key) return [key];
       } catch (error) {
         if (!hasMessage(error, /no key arguments|Invalid arguments/)) throw error;
       }
@@ -347,13 +388,14 @@ class Sender {
   /**
    * Gives the program the results of a request's last attempt.
    * @param {Request} request
+   * @param {Error} [cause] Why the client has given up all its requests.
    */
-  #finish({ commands, results, sequence }) {
+  #finish({ commands, results, sequence }, cause) {
     if (sequence) idle.push(sequence);
     commands.forEach((command, i) => {
-      const result = results?.[i] ?? { status: "rejected", reason: new ConnectionClosed() };
-      if (result.status === "fulfilled") command.resolve(result.value);
-      else command.reject(result.reason);
+      const result = results?.[i];
+      if (result?.status === "fulfilled") command.resolve(result.value);
+      else command.reject(cause ?? (result ? explain(result.reason) : new ConnectionClosed()));
     });
   }
 
@@ -363,8 +405,9 @@ class Sender {
     this.#copies.clear();
   }
 
-  #rejectAll() {
-    for (const request of [...this.#failed, ...this.#running, ...this.#waiting]) this.#finish(request);
+  /** @param {Error} cause */
+  #rejectAll(cause) {
+    for (const request of [...this.#failed, ...this.#running, ...this.#waiting]) this.#finish(request, cause);
     this.#failed = [];
     this.#running.clear();
     this.#waiting.clear();
@@ -377,13 +420,37 @@ function takeSequence() {
   return sequence;
 }
 
-/** @param {Result | undefined} result */
-function isTransient(result) {
-  if (result?.status !== "rejected") return false;
-  const error = result.reason;
+/** @param {Error | undefined} error */
+function isTransient(error) {
   // ioredis aborts the rest of a transaction whose connection closed while it was being written.
-  return error instanceof ConnectionClosed || error.name === "AbortError" || hasMessage(error, TRANSIENT);
+  return error instanceof ConnectionClosed || error?.name === "AbortError" || hasMessage(error, TRANSIENT);
 }
+
+/**
+ * Returns what the program gets for the error of a last attempt.
+ * @param {Error} cause
+ */
+function explain(cause) {
+  if (isTransient(cause)) return new OutcomeUnknownError(`once: the outcome is unknown: ${cause.message}`, { cause });
+  if (!hasMessage(cause, /^ERR unknown command 'once'/i)) return cause;
+  return new Error("once: this server is not shardkv: set ONCE_OFF=1 in the environment", { cause });
+}
+
+/**
+ * Returns the milliseconds for which a command asks to block.
+ * @param {Command} command
+ */
+function waitOf(command) {
+  const [name, ...args] = wordsOf(command);
+  const timeout = new Command(String(name), args).extractBlockingTimeout();
+  return timeout === 0 ? Infinity : (timeout ?? 0);
+}
+
+/** @type {(command: Command) => Command["args"]} Returns the name and the arguments behind the program's own prefix. */
+const wordsOf = (command) => (hasName(command, "once") ? command.args.slice(2) : [command.name, ...command.args]);
+
+/** @type {(result: Result | undefined) => Error | undefined} */
+const reasonOf = (result) => (result?.status === "rejected" ? result.reason : undefined);
 
 /** @type {(command: Command) => Buffer} Returns what a server answers to MULTI, or to a command that it queues. */
 const queuedReply = (command) => Buffer.from(hasName(command, "multi") ? "OK" : "QUEUED");

@@ -7,15 +7,16 @@ Copy this file into your program. It needs Python 3.15 and shardkv's cluster ver
     client = once(redis.Sentinel(nodes, socket_timeout=2).master_for("mymaster"))
 
 The client then sends its commands, pipelines, transactions and scripts behind the prefix ONCE. It
-repeats them after a lost connection, its own timeout, -TIMEOUT, -TRYAGAIN or -CLUSTERDOWN. If a
-failure ends a WATCH before its transaction has run, the program gets a WatchError, as for a conflict.
-Threads and forked processes may share the client.
+repeats them after a lost connection, its own timeout, -TIMEOUT, -TRYAGAIN, -CLUSTERDOWN or -READONLY,
+in place of its own `retry`. If a failure ends a WATCH before its transaction has run, the program gets
+a WatchError, as for a conflict. Threads and forked processes may share the client.
+For plain Redis, set ONCE_OFF=1 in the environment.
 
 What it cannot cover:
 
-- After a minute of failures it raises the last one. The write has then run once or not at all.
+- A command that still fails a minute after it was first sent raises OutcomeUnknownError. So does a
+  PUBLISH or a flush outside a transaction, if it fails once it is sent. It has then run once or not at all.
 - A repeated write whose reply exceeded 64 KiB raises ONCELONG. It has run, but its reply is lost.
-- A PUBLISH outside a transaction, or a flush, may run twice.
 - A pipeline is repeated from its first failed command. Later writes that have already run stay
   ahead of that one, and a repeated read may see them.
 - Only `socket_timeout` frees the client from a frozen node. Blocking commands must wait less than that.
@@ -25,43 +26,61 @@ What it cannot cover:
 """
 
 import copy
+import math
 import os
 import re
 import time
 import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
 import redis
 from redis import exceptions
+from redis.backoff import NoBackoff
 from redis.client import NEVER_DECODE, Pipeline
+from redis.retry import Retry
 
-__all__ = ["once"]
+__all__ = ["OutcomeUnknownError", "once"]
 
 _FIRST_PAUSE = 0.05  # seconds
 _LONGEST_PAUSE = 1.0
+_MAX_KEY_BYTES = 32 << 10  # A script may list something longer as a key, but the nodes take it for data.
+_ENDS_CONNECTION = (exceptions.ConnectionError, exceptions.TimeoutError, exceptions.ReadOnlyError)
+_WATCH_ENDED = "A failure ended the watch, and the transaction has not run."
+_UNREPEATABLE = {"PUBLISH", "SPUBLISH", "FLUSHDB", "FLUSHALL"}  # ONCE would not keep these from running again.
 
 type _Prefix = tuple[Any, ...]  # ONCE, an id and a number
 type _Command = tuple[tuple[Any, ...], dict[str, Any]]  # arguments and options, as a Pipeline holds them
 
 
+class OutcomeUnknownError(exceptions.ConnectionError, exceptions.TimeoutError, exceptions.ResponseError):
+    """The command has run once or not at all. A handler for any failure that can cause this catches it."""
+
+
 def once[Client: redis.Redis](client: Client, limit: float = 60) -> Client:
     """Changes `client` and returns it.
 
-    A command is repeated for `limit` seconds, which must be well below the nodes' `client.once_window`.
+    A command may be repeated for `limit` seconds after it was first sent. That must be well below the
+    nodes' `client.once_window`.
     """
     if not isinstance(client, redis.Redis) or isinstance(client, Pipeline):
         raise TypeError(f"once needs a redis.Redis, not {type(client)}")
+    if os.environ.get("ONCE_OFF") == "1":
+        return client
+    pool = client.connection_pool
     execute = client.execute_command
     callbacks = client.response_callbacks
 
     def execute_command(*args: Any, **options: Any) -> Any:
+        if _name(args) in _UNREPEATABLE:  # Only a pipeline knows whether it has sent its commands.
+            return pipeline(transaction=False).pipeline_execute_command(*args, **options).execute()[0]
         with _prefixes(1) as [prefix]:
             args, options = _cover(prefix, (args, options))
-            return _retry(limit, lambda: execute(*args, **options))
+            return _Attempts(client, limit, args).run(lambda: execute(*args, **options))
 
     def pipeline(transaction: bool = True, shard_hint: Any = None) -> Pipeline:
         return _Pipeline(client, transaction, shard_hint, limit)
@@ -74,10 +93,28 @@ def once[Client: redis.Redis](client: Client, limit: float = 60) -> Client:
     client.set_response_callback("ONCE", parse_reply)
     client.execute_command = execute_command  # type: ignore[method-assign]
     client.pipeline = pipeline  # type: ignore[method-assign]
-    if isinstance(client.connection_pool, redis.SentinelConnectionPool):
-        sentinel = client.connection_pool.sentinel_manager
+    client.set_retry = partial(_set_retry, pool)  # type: ignore[method-assign]
+    retries = any(pool.connection_kwargs.get(option) for option in ("retry_on_timeout", "retry_on_error"))
+    client.set_retry(client.get_retry() or Retry(NoBackoff(), int(retries)))
+    if isinstance(pool, redis.SentinelConnectionPool):
+        sentinel = pool.sentinel_manager
         sentinel.discover_master = partial(_discover_master, sentinel)
     return client
+
+
+def _set_retry(pool: redis.ConnectionPool, retry: Retry) -> None:
+    """Leaves redis-py's retries to other users of the pool, such as subscribers.
+
+    They would repeat any command, however late, and replace a connection that has watches.
+    """
+    if getattr(retry.is_retryable, "func", None) is not _is_retryable:
+        retry = copy.copy(retry)
+        retry.is_retryable = partial(_is_retryable, retry.is_retryable)
+    pool.set_retry(retry)
+
+
+def _is_retryable(own_test: Callable[[Exception], bool] | None, error: Exception) -> bool:
+    return not _attempting.get() and (own_test is None or own_test(error))
 
 
 def _discover_master(sentinel: redis.Sentinel, service_name: str) -> Any:
@@ -108,7 +145,10 @@ class _Pipeline(Pipeline):
         def attempt() -> Any:
             try:
                 return send(*args, **options)
-            except exceptions.RedisError:
+            except exceptions.RedisError as error:
+                if self.watching and isinstance(error, _ENDS_CONNECTION):
+                    self.reset()
+                    raise exceptions.WatchError(_WATCH_ENDED) from error
                 if self.connection and not self.watching:
                     # A failed WATCH stays with its connection, and would fail the next user's transaction.
                     self.connection.disconnect()
@@ -120,10 +160,12 @@ class _Pipeline(Pipeline):
         with _prefixes(1) as [prefix]:
             if args[0] not in {"WATCH", *self.UNWATCH_COMMANDS}:  # Pipeline looks for these names.
                 args, options = _cover(prefix, (args, options))
-            return _retry(self._limit, attempt)
+            return _Attempts(self, self._limit, args).run(attempt)
 
     def execute(self, raise_on_error: bool = True) -> list[Any]:
         commands = self.command_stack
+        if not commands and not self.watching:
+            return []
         atomic = self.transaction or self.explicit_transaction
         send = partial(self._send, self.scripts, atomic)
         if atomic:
@@ -154,44 +196,60 @@ class _Pipeline(Pipeline):
             self.reset()
 
     def _run_pipeline(self, commands: list[_Command], send: Callable[[list[_Command]], list[Any]]) -> list[Any]:
-        replies: list[Any] = []
-        done = 0  # commands before the first failure
+        replies: dict[int, Any] = {}
+        rest = list(range(len(commands)))
 
         def attempt() -> None:
-            nonlocal done
-            replies[done:] = send(covered[done:])
-            for reply in replies[done:]:
-                if _is_transient(reply):
-                    raise reply
-                done += 1
+            nonlocal rest
+            self.connection = self.connection or self.connection_pool.get_connection()  # If this fails, none is sent.
+            try:
+                results = send([covered[i] for i in rest])
+            except exceptions.RedisError as error:
+                if not _is_transient(error):
+                    raise
+                results = [error] * len(rest)
+            latest = dict(zip(rest, results, strict=True))
+            failed = [i for i in rest if _is_transient(latest[i])]
+            replies.update(latest | {i: _unknown(latest[i]) for i in failed})
+            rest = [i for i in rest if failed and i >= failed[0] and _name(covered[i][0]) not in _UNREPEATABLE]
+            if rest:
+                raise latest[failed[0]]
 
         with _prefixes(len(commands)) as prefixes:
             covered = list(map(_cover, prefixes, commands, strict=True))
             try:
-                _retry(self._limit, attempt)
-            except exceptions.ResponseError as error:
-                if error not in replies:
+                _Attempts(self, self._limit).run(attempt)
+            except OutcomeUnknownError:
+                if not replies:
                     raise
-        return replies
+        return [_explain(reply) for reply in replies.values()]
 
     def _run_transaction(self, commands: list[_Command], send: Callable[[list[_Command]], list[Any]]) -> list[Any]:
+        attempts = _Attempts(self, self._limit)
+
+        def send_watched() -> list[Any] | None:
+            try:
+                return send(covered)
+            except exceptions.RedisError as error:
+                # Pipeline turns a lost connection into a WatchError, even if EXEC has run.
+                cause = error.__context__ if isinstance(error, exceptions.WatchError) else error
+                if not _is_transient(cause):
+                    raise
+                attempts.failure = cause
+                return None
+
         with _prefixes(1) as [prefix]:
             for args, _ in commands:
                 if _has_prefix(args):
                     prefix = args[:3]
             covered = [_cover(prefix, command) for command in commands]
             if self.watching:
-                try:
-                    return send(covered)
-                except exceptions.RedisError as error:
-                    # Pipeline turns a lost connection into a WatchError, even if EXEC has run.
-                    cause = error.__context__ if isinstance(error, exceptions.WatchError) else error
-                    if not _is_transient(cause):
-                        raise
+                if (replies := attempts.run(send_watched)) is not None:
+                    return replies
                 # The watches are gone, so the transaction may be repeated only to get its stored reply.
-                if _retry(self._limit, lambda: self._cancel(prefix, covered)):
-                    raise exceptions.WatchError("A failure ended the watch, and the transaction has not run.")
-            return _retry(self._limit, lambda: send(covered))
+                if attempts.run(lambda: self._cancel(prefix, covered)):
+                    raise exceptions.WatchError(_WATCH_ENDED)
+            return attempts.run(lambda: send(covered))
 
     def _cancel(self, prefix: _Prefix, covered: list[_Command]) -> bool:
         """Makes sure that a transaction never runs, or returns False if it already has.
@@ -212,23 +270,49 @@ class _Pipeline(Pipeline):
 def _first_key(client: redis.Redis, covered: list[_Command]) -> list[bytes]:
     """Returns a list of the commands' first key, which is empty if they have none."""
     for args, _ in covered:
-        words = args[3:]
-        if words[0].upper() in ("SPUBLISH", b"SPUBLISH"):  # GETKEYS would name its channel.
+        if _name(args) == "SPUBLISH":  # GETKEYS would name its channel.
             continue
         try:
             # With a name in bytes, redis-py leaves the reply as it is.
-            keys = client.execute_command(b"COMMAND", "GETKEYS", *words, **{NEVER_DECODE: True})
+            keys = client.execute_command(b"COMMAND", "GETKEYS", *_words(args), **{NEVER_DECODE: True})
         except exceptions.ResponseError as error:
             if re.search("no key arguments|Invalid arguments", str(error)):
                 continue
             raise
-        if keys:
-            return [keys[0]]
+        for key in keys:
+            if len(key) <= _MAX_KEY_BYTES:
+                return [key]
     return []
 
 
+def _upper(word: Any) -> str:
+    return (word.decode(errors="replace") if isinstance(word, bytes) else str(word)).upper()
+
+
 def _has_prefix(args: Sequence[Any]) -> bool:
-    return args[0].upper() in ("ONCE", b"ONCE")
+    return len(args) > 3 and _upper(args[0]) == "ONCE"
+
+
+def _words(args: Sequence[Any]) -> Sequence[Any]:
+    """Returns the arguments of a command behind its prefix."""
+    return args[3:] if _has_prefix(args) else args
+
+
+def _name(args: Sequence[Any]) -> str:
+    return _upper(_words(args)[0])
+
+
+def _wait(args: Sequence[Any]) -> float:
+    """Returns the seconds for which a command asks to block."""
+    words = [_upper(word) for word in _words(args)]
+    match words:
+        case ["BLPOP" | "BRPOP" | "BRPOPLPUSH" | "BLMOVE" | "BZPOPMIN" | "BZPOPMAX", *_, seconds]:
+            return float(seconds) or math.inf
+        case ["BLMPOP" | "BZMPOP", seconds, *_]:
+            return float(seconds) or math.inf
+        case ["XREAD" | "XREADGROUP", *_] if block := re.search(r" BLOCK (\d+) ", " ".join(words)):
+            return int(block[1]) / 1000 or math.inf
+    return 0
 
 
 def _cover(prefix: _Prefix, command: _Command) -> _Command:
@@ -241,35 +325,65 @@ def _cover(prefix: _Prefix, command: _Command) -> _Command:
 
 
 def _is_transient(error: object) -> bool:
-    if isinstance(error, (exceptions.AuthenticationError, exceptions.AuthorizationError)):
+    if isinstance(error, (exceptions.AuthenticationError, exceptions.AuthorizationError, OutcomeUnknownError)):
         return False
-    if isinstance(error, (exceptions.ConnectionError, exceptions.TimeoutError)):
-        return True
-    if isinstance(error, (exceptions.TryAgainError, exceptions.ClusterDownError)):
+    if isinstance(error, (*_ENDS_CONNECTION, exceptions.TryAgainError, exceptions.ClusterDownError)):
         return True
     return isinstance(error, exceptions.ResponseError) and str(error).startswith("TIMEOUT ")
 
 
-def _retry[T](limit: float, attempt: Callable[[], T]) -> T:
-    """Repeats `attempt` until `limit` seconds after its first failure."""
-    deadline = None
-    pause = _FIRST_PAUSE
-    while True:
-        start = time.monotonic()
-        try:
-            return attempt()
-        except exceptions.RedisError as error:
-            if not _is_transient(error):
-                raise
-            now = time.monotonic()
-            # A blocking command that has waited this long has met a new failure.
-            blocked = now - start > limit and not isinstance(error, exceptions.TimeoutError)
-            if deadline is None or blocked:
-                deadline = now + limit
-            if now >= deadline:
-                raise
-        time.sleep(pause)
-        pause = min(2 * pause, _LONGEST_PAUSE)
+def _unknown(failure: object) -> OutcomeUnknownError:
+    return OutcomeUnknownError(f"once: the outcome is unknown: {failure}")
+
+
+def _explain[T](reply: T) -> T:
+    """Adds advice to the error of a server that does not know the prefix."""
+    if isinstance(reply, exceptions.ResponseError) and "unknown command 'once'" in str(reply).lower():
+        reply.args = ("once: this server is not shardkv: set ONCE_OFF=1 in the environment",)
+    return reply
+
+
+_attempting = ContextVar("attempting", default=False)
+
+
+class _Attempts:
+    """The attempts at one command, pipeline or transaction. They end before its records can be gone."""
+
+    def __init__(self, client: redis.Redis, limit: float, args: Sequence[Any] = ()) -> None:
+        self._client = client
+        self._limit = limit
+        self._args = args
+        self._deadline = time.time() + limit  # The monotonic clock stops while the host is suspended.
+        self._pause = _FIRST_PAUSE
+        self.failure: BaseException | None = None
+
+    def run[T](self, attempt: Callable[[], T]) -> T:
+        while True:
+            if self.failure:
+                self._prepare_repeat()
+            start = time.time()
+            try:
+                with _attempting.set(True):
+                    return attempt()
+            except exceptions.RedisError as error:
+                if not _is_transient(error):
+                    _explain(error)
+                    raise
+                self.failure = error
+            # A blocking command has not been failing for as long as it was meant to wait.
+            if 0 < time.time() - start - self._limit / 2 < _wait(self._args):
+                self._deadline = time.time() + self._limit
+
+    def _prepare_repeat(self) -> None:
+        if isinstance(self.failure, exceptions.ReadOnlyError):  # A new connection may reach the new primary.
+            self._client.connection_pool.disconnect(inuse_connections=False)
+            if self._client.connection:
+                with self._client.single_connection_lock:
+                    self._client.connection.disconnect()
+        time.sleep(self._pause)
+        self._pause = min(2 * self._pause, _LONGEST_PAUSE)
+        if time.time() > self._deadline:
+            raise _unknown(self.failure) from self.failure
 
 
 @dataclass
@@ -283,6 +397,8 @@ class _Sequence:
 # The cluster keeps a record for each id and shard, so ids are reused. They are listed by process id,
 # since a child must not use its parent's. Threads need no lock, because append and pop are atomic.
 _idle: dict[int, list[_Sequence]] = {}
+if hasattr(os, "register_at_fork"):  # Windows cannot fork.
+    os.register_at_fork(after_in_child=_idle.clear)  # A child may get the process id of an ancestor.
 
 
 @contextmanager

@@ -5,144 +5,199 @@ package apps
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"io"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
-// mishap is what a faultyProxy does to a command.
+// mishap is what a faultyProxy does to a request.
 type mishap string
 
 const (
 	noMishap    mishap = ""
 	lostRequest mishap = "lost request"
-	lostReply   mishap = "lost reply"
+	lostReply   mishap = "lost reply" // Those that were sent with it run too.
+	hangUp      mishap = "hang-up after the reply"
+	stall       mishap = "stall"   // is lostReply, but the connection stays open for stallTime.
+	silence     mishap = "silence" // is lostReply, but no connection gets a reply or is closed for silenceTime.
+	longWait    mishap = "wait"    // is lostRequest after silenceTime, as when a node fails while a command blocks.
+
 	timedOut    mishap = "TIMEOUT" // after the command has run
 	tryAgain    mishap = "TRYAGAIN"
 	clusterDown mishap = "CLUSTERDOWN"
+	readOnly    mishap = "READONLY" // for the rest of the connection, as at a standby
 
-	mishapEvery = 20 // commands, on average
+	stallTime   = time.Second
+	silenceTime = 4 * time.Second
 )
 
-var (
-	mishaps = []mishap{lostRequest, lostReply, timedOut, tryAgain, clusterDown}
-	// setUpCommands need no leader, so a node never refuses them for a while.
-	setUpCommands = []string{"HELLO", "CLIENT", "SELECT", "INFO", "MULTI", "UNWATCH"}
-)
+// setUpCommands need no leader, so a node never refuses them for a while.
+var setUpCommands = []string{"HELLO", "AUTH", "CLIENT", "SELECT", "INFO", "PING", "MULTI", "UNWATCH", "COMMAND"}
 
-// faultyProxy fails commands at random, at the moments that real faults seldom hit.
-type faultyProxy struct {
-	addr string
-
-	mu             sync.Mutex
-	ids            map[string]bool
-	prefixes       int
-	watchedMishaps map[mishap]bool // that have hit an EXEC after WATCH
+// request is a command as a faultyProxy sees it.
+type request struct {
+	name        string
+	id          string // of its prefix, if it has one
+	needsLeader bool   // So a node may answer it with an error that asks for a repetition.
 }
 
-func startFaultyProxy(t *testing.T, server string) *faultyProxy {
+// mishaps returns what can befall a request, leaving out what takes long.
+func (r request) mishaps() []mishap {
+	if !r.needsLeader {
+		return []mishap{lostRequest, lostReply, hangUp}
+	}
+	return []mishap{lostRequest, lostReply, hangUp, timedOut, tryAgain, clusterDown, readOnly}
+}
+
+// faultyProxy fails chosen requests, at the moments that real faults seldom hit.
+type faultyProxy struct {
+	addr   string
+	server string
+	choose func(step int, r request) mishap // The steps count the requests of all connections.
+	meddle func()                           // runs after a request has met a mishap, and before the client can notice
+	stop   context.CancelFunc
+
+	mu          sync.Mutex
+	requests    []request
+	silentUntil time.Time
+}
+
+func startFaultyProxy(t *testing.T, server string, choose func(int, request) mishap, meddle func()) *faultyProxy {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	t.Cleanup(func() { listener.Close() })
-	p := &faultyProxy{addr: listener.Addr().String(), ids: map[string]bool{}, watchedMishaps: map[mishap]bool{}}
+	ctx, stop := context.WithCancel(t.Context())
+	context.AfterFunc(ctx, func() { listener.Close() })
+	p := &faultyProxy{addr: listener.Addr().String(), server: server, choose: choose, meddle: meddle, stop: stop}
 	go func() {
 		for {
 			client, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			go p.serve(client, server)
+			go p.serve(client)
 		}
 	}()
 	return p
 }
 
-// serve passes on one command at a time.
-func (p *faultyProxy) serve(client net.Conn, addr string) {
+// serve passes on one request at a time.
+func (p *faultyProxy) serve(client net.Conn) {
 	defer client.Close()
-	server, err := net.Dial("tcp", addr)
+	if p.awaitSilence() {
+		return
+	}
+	server, err := net.Dial("tcp", p.server)
 	if err != nil {
 		return
 	}
 	defer server.Close()
-	commands := newFrameReader(client)
+	requests := newFrameReader(client)
 	replies := newFrameReader(server)
-	var watching, queuing bool
+	pass := func(frame []byte) ([]byte, error) {
+		_, _ = server.Write(frame) // The read fails too.
+		return replies.next()
+	}
+	var queuing, atStandby bool
 	for {
-		request, err := commands.next()
+		frame, err := requests.next()
 		if err != nil {
 			return
 		}
-		name, id := describe(request)
-		fault := chooseMishap(name, queuing && name != "EXEC")
-		p.count(id, fault, watching && name == "EXEC")
-		refused := fault == tryAgain || fault == clusterDown
-		watching = name == "WATCH" || watching && name != "EXEC" && name != "UNWATCH"
-		queuing = name == "MULTI" || queuing && name != "EXEC"
+		r := describe(frame, queuing)
+		queuing = r.name == "MULTI" || queuing && r.name != "EXEC"
+		fault := p.choose(p.note(r), r)
+		if atStandby && r.needsLeader {
+			fault = readOnly
+		}
 
-		switch {
-		case fault == lostRequest:
+		switch fault {
+		case lostRequest:
+			p.meddle()
 			return
-		case refused && name == "EXEC":
-			request = []byte("DISCARD\r\n")
-		case refused:
-			request = []byte("PING\r\n")
+		case longWait:
+			<-time.After(silenceTime)
+			return
+		case tryAgain, clusterDown, readOnly:
+			atStandby = fault == readOnly
+			frame = []byte("PING\r\n")
+			if r.name == "EXEC" {
+				frame = []byte("DISCARD\r\n")
+			}
+		case silence:
+			p.mu.Lock()
+			p.silentUntil = time.Now().Add(silenceTime)
+			p.mu.Unlock()
 		}
-		_, _ = server.Write(request) // The read fails too.
-		reply, err := replies.next()
-		if err != nil || fault == lostReply {
+		reply, err := pass(frame)
+		if err != nil {
 			return
 		}
-		if fault != noMishap {
+
+		switch fault {
+		case lostReply, stall, silence:
+			for requests.values.Buffered() > 0 {
+				if frame, err = requests.next(); err != nil {
+					return
+				}
+				p.note(describe(frame, true))
+				_, _ = pass(frame) // Nobody gets the reply.
+			}
+			p.meddle()
+			if fault == stall {
+				<-time.After(stallTime)
+			}
+			p.awaitSilence()
+			return
+		case timedOut, tryAgain, clusterDown, readOnly:
 			reply = []byte("-" + fault + " says the proxy\r\n")
+			p.meddle()
+		case hangUp:
+			p.meddle()
 		}
-		_, _ = client.Write(reply) // The next read fails too.
+		if _, err := client.Write(reply); err != nil || fault == hangUp {
+			return
+		}
 	}
 }
 
-func chooseMishap(name string, queued bool) mishap {
-	every := mishapEvery
-	if name == "EXEC" {
-		every = 3 // Transactions have the most ways to go wrong.
-	}
-	if rand.IntN(every) > 0 || slices.Contains(setUpCommands, name) {
-		return noMishap
-	}
-	if queued {
-		return lostReply
-	}
-	return mishaps[rand.IntN(len(mishaps))]
+// awaitSilence waits until a silence is over, and says whether there was one.
+func (p *faultyProxy) awaitSilence() bool {
+	p.mu.Lock()
+	left := time.Until(p.silentUntil)
+	p.mu.Unlock()
+	<-time.After(left)
+	return left > 0
 }
 
-func (p *faultyProxy) count(id string, fault mishap, watchedExec bool) {
+// note returns the step of a new request.
+func (p *faultyProxy) note(r request) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if id != "" {
-		p.ids[id] = true
-		p.prefixes++
-	}
-	if watchedExec && fault != noMishap {
-		p.watchedMishaps[fault] = true
-	}
+	p.requests = append(p.requests, r)
+	return len(p.requests) - 1
 }
 
-func (p *faultyProxy) counts() (ids, prefixes, watchedMishaps int) {
+func (p *faultyProxy) seen() []request {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.ids), p.prefixes, len(p.watchedMishaps)
+	return slices.Clone(p.requests)
 }
 
-// describe returns the name of a request's command, and the id of its prefix if it has one.
-func describe(request []byte) (name, id string) {
-	lines := strings.Split(string(request), "\r\n") // the count, and then each word after its length
-	if strings.EqualFold(lines[2], "ONCE") {
-		return strings.ToUpper(lines[8]), lines[4]
+func describe(frame []byte, queuing bool) request {
+	var r request
+	lines := strings.Split(string(frame), "\r\n")[1:] // each word after its length
+	for strings.EqualFold(lines[1], "ONCE") {
+		r.id = lines[3]
+		lines = lines[6:]
 	}
-	return strings.ToUpper(lines[2]), ""
+	r.name = strings.ToUpper(lines[1])
+	r.needsLeader = r.name == "EXEC" || !queuing && !slices.Contains(setUpCommands, r.name)
+	return r
 }
 
 // frameReader returns the bytes of one RESP value at a time.

@@ -90,26 +90,19 @@ func (l *ledger) requireExact(t *testing.T, name string) {
 	}
 }
 
-func TestOnceThroughFaultyProxy(t *testing.T) {
-	const maxIDs = 60 // Each writer has fewer commands in flight.
+// BullMQ has scripts, blocking pops and duplicates of its own, which no row of clientRows has together.
+func TestBullMQThroughFaultyProxy(t *testing.T) {
+	const every = 20 // requests, on average
 	c := startCluster(t)
-	for name, args := range oncePrograms() {
-		t.Run(name, func(t *testing.T) {
-			p := startFaultyProxy(t, c.Nodes[0].Client)
-			w := startWriter(t, p.addr, name, args)
-			awaitProgress(t, 300, w)
-			w.jobs.await(t, "each mishap hits a watched transaction", func(totals) bool {
-				_, _, watched := p.counts()
-				return watched == len(mishaps) || name == "BullMQ"
-			})
-			finish(t, w)
-			ids, prefixes, _ := p.counts()
-			t.Logf("%d prefixes with %d ids", prefixes, ids)
-			if ids == 0 || ids > maxIDs {
-				t.Errorf("want 1 to %d ids", maxIDs)
-			}
-		})
-	}
+	p := startFaultyProxy(t, c.Nodes[0].Client, func(_ int, r request) mishap {
+		if choices := r.mishaps(); rand.IntN(every) == 0 {
+			return choices[rand.IntN(len(choices))]
+		}
+		return noMishap
+	}, func() {})
+	w := startWriter(t, p.addr, "BullMQ", oncePrograms()["BullMQ"])
+	awaitProgress(t, 300, w)
+	finish(t, w)
 }
 
 // If this fails, a connection returns to redis-py's pool with the state of a WATCH that failed.
