@@ -33,7 +33,7 @@ type clientRow struct {
 	//   - "together": without waiting for replies, which only ioredis can;
 	//   - "pipeline" or "transaction";
 	//   - "watch": in a transaction that also adds 1 to what it has read from @watched, until that commits.
-	//     A rival adds 100 at each mishap. The only reply is that of the last command.
+	//     A rival adds 100 at each mishap, and before the next MULTI. The only reply is that of the last command.
 	//   - "fork": each in a child process, and all with the same process id.
 	way      string
 	before   string // commands without the proxy

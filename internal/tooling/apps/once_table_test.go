@@ -134,7 +134,20 @@ func (l *library) runCase(t *testing.T, server, options string, row clientRow, s
 
 	var first, rivals atomic.Int64
 	first.Store(-1)
+	var rival sync.Mutex // It is held while the rival writes.
+	meddle := func() {
+		if row.way == "watch" {
+			rival.Lock()
+			defer rival.Unlock()
+			direct("INCRBY @watched 100")
+			rivals.Add(1)
+		}
+	}
+	meddleAgain := sync.OnceFunc(meddle)
 	choose := func(at int, r request) mishap {
+		if r.name == "MULTI" && rivals.Load() > 0 {
+			meddleAgain() // A client that has repeated only its read would miss this write.
+		}
 		switch {
 		case r.name == row.at && first.CompareAndSwap(-1, int64(at)):
 			return row.mishap
@@ -143,15 +156,7 @@ func (l *library) runCase(t *testing.T, server, options string, row clientRow, s
 		}
 		return noMishap
 	}
-	var rival sync.Mutex // It is held while the rival writes.
-	p := startFaultyProxy(t, server, choose, func() {
-		if row.way == "watch" {
-			rival.Lock()
-			defer rival.Unlock()
-			direct("INCRBY @watched 100")
-			rivals.Add(1)
-		}
-	})
+	p := startFaultyProxy(t, server, choose, meddle)
 	defer p.stop()
 	got := l.programs[row.env].ask(rowOrder{Addr: p.addr, Options: options, Way: row.way, Watched: keys + "watched", Commands: splitCommands(row.commands, keys)})
 
