@@ -14,7 +14,7 @@ type Plan struct {
 	Lease     int  // if set, queue for the keys and reserve them for so many ms
 	Conflicts int  // failed validations so far
 	Faults    int  // attempts that found a shard unavailable
-	Refusals  int  // attempts that reserved, and found a key taken
+	Refusals  int  // attempts that reserved, and found a key taken; a turn lost to a fault counts as several
 	Spent     int  // ms that failed attempts have worked in vain
 	Loads     int  // rounds of Load; an attempt counts on from here
 
@@ -65,6 +65,9 @@ func (p Plan) After(err error, took int) Plan {
 	case errors.Is(err, ErrStuck), errors.Is(err, ErrBehind):
 		return Plan{ReadOnly: p.ReadOnly, Spent: p.Spent, Began: p.Began, Now: p.Now}
 	default:
+		if p.Lease > 0 { // While shards keep moving, its next turn would be lost too if it queued as long again.
+			p.Refusals = max(p.Refusals, priorityAfterRefusals)
+		}
 		p.Lease = 0
 		p.Faults++
 		return p
