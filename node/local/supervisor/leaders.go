@@ -106,10 +106,10 @@ func (s *Supervisor) handOver(ctx context.Context, gid shard.GID, nodes ...strin
 	return tried
 }
 
-// mayLead says whether a server is a voter on a steady node whose disk is not known to be slow.
+// mayLead says whether a server is a voter on a steady node, whose link and disk are not known to be bad.
 func (s *Supervisor) mayLead(m consensus.Server) bool {
 	node := shard.NodeOf(m.ID)
-	return m.Voter && s.peers.Table().Nodes[node].Steady() && !s.cfg.SlowDisk(node)
+	return m.Voter && !m.LosesPackets && s.peers.Table().Nodes[node].Steady() && !s.cfg.SlowDisk(node)
 }
 
 // liveVoters returns the nodes of the voters that may lead.
