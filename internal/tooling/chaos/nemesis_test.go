@@ -111,6 +111,8 @@ func (n *nemesis) do(ctx context.Context, s plan.Step) (fired bool, err error) {
 		return n.cut(ctx, s)
 	case plan.Link:
 		return n.brokenLink(ctx, s)
+	case plan.Unread, plan.LargeLoss, plan.Outages, plan.Starve:
+		return n.halfAlive(ctx, s)
 	case plan.NoNames:
 		return n.noNames(ctx, s)
 	case plan.SlowSync:

@@ -45,6 +45,14 @@ const (
 	Strobe   Kind = "strobe"   // one node's clock jumps again and again
 )
 
+// The faults of a host that is half alive. Clients of the others are owed service meanwhile.
+const (
+	Unread    Kind = "unread"    // nobody reads a follower's log, and its leader dies
+	LargeLoss Kind = "largeloss" // a leader's large packets are lost
+	Outages   Kind = "outages"   // a leader's host is cut off for 3 s in every 12
+	Starve    Kind = "starve"    // a leader runs for a tenth of the time
+)
+
 // The changes of the configuration.
 const (
 	Leave    Kind = "leave" // a group leaves, and joins again after a while
@@ -70,5 +78,8 @@ var faults = []weighted{
 	{SlowSync, 5}, {FailSync, 2}, {Full, 4}, {Wipe, 4}, {Flip, 2}, {Tail, 2},
 	{Clock, 3}, {Strobe, 2},
 }
+
+// halfAlive join the faults in long runs, since each excludes most others for halfAliveTime.
+var halfAlive = []weighted{{Unread, 2}, {LargeLoss, 2}, {Outages, 2}, {Starve, 2}}
 
 var changes = []weighted{{Leave, 15}, {Move, 15}, {PingPong, 8}, {Swap, 4}, {Burst, 4}}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 )
@@ -28,7 +29,7 @@ func TestAllKinds(t *testing.T) {
 			}
 		}
 	}
-	for _, w := range append(faults, changes...) {
+	for _, w := range slices.Concat(faults, halfAlive, changes) {
 		if seen[w.kind] == 0 {
 			t.Errorf("%s is never drawn", w.kind)
 		}

@@ -3,7 +3,15 @@ package plan
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
+)
+
+const (
+	// halfAliveTime is 15 s for the cluster to adapt, and a whole period of Outages in which it is judged.
+	halfAliveTime = 27 * time.Second
+	// longRun is the least length of a run that has room for such faults beside the others.
+	longRun = 4 * time.Minute
 )
 
 // Shape is what a schedule is drawn for.
@@ -37,6 +45,9 @@ func (s Step) String() string {
 // Faults draws the faults of a run.
 func Faults(seed uint64, s Shape) []Step {
 	table := faults
+	if s.Length >= longRun {
+		table = slices.Concat(faults, halfAlive)
+	}
 	if len(s.Only) > 0 {
 		table = nil
 		for _, k := range s.Only {
@@ -61,6 +72,9 @@ func draw(rnd *rand.Rand, s Shape, table []weighted, gap time.Duration) (steps [
 		step.Other = (step.Node + 1 + rnd.IntN(s.Nodes-1)) % s.Nodes
 		step.Kind = pick(table, rnd.IntN(total))
 		step.For = min(duration(rnd, step.Kind), max(s.Length/2, time.Second))
+		if slices.ContainsFunc(halfAlive, func(w weighted) bool { return w.kind == step.Kind }) {
+			step.For = halfAliveTime
+		}
 		steps = append(steps, step)
 	}
 	return steps
