@@ -11,7 +11,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/node/router/lanes"
+	"shardkv/node/router/doubts"
 )
 
 // hangUpOn runs a request as the client port does for a client that hangs up after a second. It
@@ -30,10 +30,16 @@ func hangUpOn(t *testing.T, r *Router, k string, request func(context.Context, *
 	hangUp()
 }
 
-func heldWrites(r *Router) int {
-	r.abandoned.mu.Lock()
-	defer r.abandoned.mu.Unlock()
-	return len(r.abandoned.all)
+func holdsWrites(r *Router) bool {
+	c := r.Conn()
+	c.doubts.Arrive(context.Background())
+	return c.doubts.BehindAbandoned()
+}
+
+// waits says whether a write of a key must wait for an abandoned one.
+func waits(c *Conn, name string) bool {
+	set := kv.Command{Op: kv.OpSet, Args: [][]byte{[]byte(name), []byte("v")}}
+	return c.doubts.Check(c.r.keys().Of([]byte(name)), &set) != nil
 }
 
 // If this fails, a write whose client has hung up lands behind a later one of another connection.
@@ -61,8 +67,8 @@ func TestAbandonedWritesAreFenced(t *testing.T) {
 				hangUpOn(t, r, k, abandoned)
 				next(t.Context(), r.Conn())
 				<-time.After(2 * lateCopy)
-				if got := f.value(k); got != "1" || heldWrites(r) > 0 {
-					t.Errorf("%s, then %s: the counter is %q, and %d writes are held", first, second, got, heldWrites(r))
+				if got := f.value(k); got != "1" || holdsWrites(r) {
+					t.Errorf("%s, then %s: the counter is %q; writes are held: %v", first, second, got, holdsWrites(r))
 				}
 			})
 		}
@@ -90,9 +96,9 @@ func TestAbandonedWriteInADeadGroup(t *testing.T) {
 		if took := time.Since(start); took > 0 {
 			t.Errorf("a read and another group's write took %v", took)
 		}
-		expect(t, do(t, c, "SET "+key(1, "other")+" v", "SET "+key(2, "k")+" v"), "-"+lanes.ErrBehindAbandoned.Error(), "OK")
+		expect(t, do(t, c, "SET "+key(1, "other")+" v", "SET "+key(2, "k")+" v"), "-"+doubts.ErrBehindAbandoned.Error(), "OK")
 		<-time.After(time.Until(begin.Add(3*DefaultTimeout + time.Second)))
-		if heldWrites(r) > 0 {
+		if holdsWrites(r) {
 			t.Error("the write was not fenced when its group returned")
 		}
 		expect(t, do(t, r.Conn(), "SET "+k+" new"), "OK")
@@ -112,11 +118,11 @@ func TestAbandonedScriptHoldsItsGroupAndKeys(t *testing.T) {
 		script := r.Conn()
 		ended := script.Abandon(func() []kv.Key { return keys }, false)
 		c := r.Conn()
-		c.arrive()
-		script.doubts = append(script.doubts, &doubt{shards: r.writableShards(keys, false), fence: func(context.Context) bool { return false }})
+		c.doubts.Arrive(t.Context())
+		script.doubts.Add(r.writableShards(keys, false), func(context.Context) bool { return false })
 		ended()
 		for name, want := range map[string]bool{key(1, "k"): true, key(2, "k"): true, key(3, "other"): true, key(2, "other"): false} {
-			if got := c.keyWaits(kv.Key{Name: name}); got != want {
+			if got := waits(c, name); got != want {
 				t.Errorf("%s waits: %v", name, got)
 			}
 		}
@@ -164,10 +170,10 @@ func TestFlushesDoNotWaitForAbandonedFlushes(t *testing.T) {
 		defer end(t, r)
 		defer r.Conn().Abandon(nil, true)()
 		c := r.Conn()
-		c.arrive()
+		c.doubts.Arrive(t.Context())
 		write := commands(t, "SET "+key(1, "k")+" v")[0]
 		s, _ := write.Shard(r.keys())
-		if !c.behindAbandoned(s, &write) || c.behindAbandoned(s, new(kv.FlushCommand(0, true))) {
+		if c.doubts.Check(s, &write) == nil || c.doubts.Check(s, new(kv.FlushCommand(0, true))) != nil {
 			t.Error("an abandoned flush must hold back writes, but no other flush")
 		}
 	})
@@ -187,20 +193,59 @@ func TestKeysOfACrowdAreListedLate(t *testing.T) {
 			}, false))
 		}
 		c := r.Conn()
-		c.arrive()
-		if !c.keyWaits(kv.Key{Name: "999"}) {
+		c.doubts.Arrive(t.Context())
+		if !waits(c, "999") {
 			t.Error("a write passes one that is not listed yet")
 		}
 		for _, ended := range ends[:999] {
 			ended()
 		}
 		<-time.After(time.Second)
-		if !c.keyWaits(kv.Key{Name: "999"}) || c.keyWaits(kv.Key{Name: "998"}) || listed.Load() != fewAbandoned+1 {
+		if !waits(c, "999") || waits(c, "998") || listed.Load() != 1 {
 			t.Errorf("the last write holds back the wrong keys, or too many are listed: %d", listed.Load())
 		}
 		ends[999]()
-		if c.keyWaits(kv.Key{Name: "999"}) {
+		if waits(c, "999") {
 			t.Error("a write that has ended holds back its key")
+		}
+	})
+}
+
+// If this fails, the pipelines of two clients that have closed their sending halves wait for each other until their time is up.
+func TestAbandonedRequestsWaitOnlyForEarlierOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, newFake(), nil)
+		defer end(t, r)
+		first, second := r.Conn(), r.Conn()
+		for _, c := range []*Conn{first, second} {
+			defer c.Abandon(func() []kv.Key { return []kv.Key{{Name: "k"}} }, false)()
+		}
+		first.doubts.Arrive(t.Context())
+		second.doubts.Arrive(t.Context())
+		if waits(first, "k") || !waits(second, "k") {
+			t.Errorf("the first waits: %v; the second: %v", waits(first, "k"), waits(second, "k"))
+		}
+	})
+}
+
+// If this fails, a crowd that hangs up at a gate holds back the writes that have passed it, or a half-close there holds back none.
+func TestHangUpInTheQueueHoldsBackNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, newFake(), nil)
+		defer end(t, r)
+		for _, hangsUp := range []bool{true, false} {
+			ctx, hangUp := context.WithCancel(t.Context())
+			c := r.Conn()
+			c.doubts.Queue(ctx)
+			if hangsUp {
+				hangUp()
+			}
+			ended := c.Abandon(func() []kv.Key { return []kv.Key{{Name: "k"}} }, false)
+			if holdsWrites(r) == hangsUp {
+				t.Errorf("hang-up: %v; writes are held: %v", hangsUp, holdsWrites(r))
+			}
+			ended()
+			hangUp()
 		}
 	})
 }

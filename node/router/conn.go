@@ -7,9 +7,10 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/wave"
-	"shardkv/node/router/admission"
 	"shardkv/node/router/deadline"
+	"shardkv/node/router/doubts"
 	"shardkv/node/router/lanes"
+	"shardkv/node/router/overload"
 )
 
 // Options says how a pipeline is executed.
@@ -28,14 +29,13 @@ func (o Options) forLanes() lanes.Options {
 type Conn struct {
 	r        *Router
 	lanes    *lanes.Conn
-	doubts   []*doubt           // writes that got -TIMEOUT; see fence.go
+	doubts   *doubts.Conn
 	deadline *deadline.Deadline // of the present request
 	replies  []kv.Reply
 	shards   []shard.ID
-	failure  error            // of a write of the present pipeline; see failure.go
-	ticket   admission.Ticket // see admission.go
-
-	abandonedUpTo uint64 // the number of the last abandoned write that the present request waits for
+	failure  error           // of a write of the present pipeline; see failure.go
+	ticket   overload.Ticket // of the present request; see serve.go
+	served   bool            // any request has had its turn
 
 	spanningReads wave.Backoff // A client whose keys are always busy or large goes straight to transactions.
 	orderedReads  wave.Backoff // Its ordered reads go group by group.
@@ -44,15 +44,14 @@ type Conn struct {
 // Conn returns the place for a new connection.
 func (r *Router) Conn() *Conn {
 	c := &Conn{r: r, deadline: deadline.New(r.timers)}
-	c.lanes = r.lanes.Conn(c.deadline, lanes.Fences{Unfenced: c.unfenced, Abandoned: c.behindAbandoned}, c.awaitTurnInTime)
+	c.doubts = r.doubts.Conn(c.deadline.Notify())
+	c.lanes = r.lanes.Conn(c.deadline, c.doubts)
 	return c
 }
 
 // Close ends the use of the Conn.
 func (c *Conn) Close() {
-	if c.abandonedUpTo > 0 {
-		c.r.abandoned.stopWaiting(c)
-	}
+	c.doubts.Close()
 	c.ticket.Leave()
 	c.deadline.Stop()
 	c.replies = nil
@@ -75,15 +74,12 @@ const ofPieces = -1
 // round executes commands of one shard each: those of one shard in their
 // order, different shards beside each other. from is their position in the pipeline.
 func (c *Conn) round(from int, cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
-	c.fence(c.deadline.Caller())
 	c.send(cmds, shards, replies, opt)
 	c.fallBack(from, cmds, shards, replies, opt)
 }
 
-// send runs commands on the lanes, which may hand them back, and notes the batches in doubt.
+// send runs commands on the lanes, which may hand them back.
 func (c *Conn) send(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
-	for _, batch := range c.lanes.Run(cmds, shards, replies, opt) {
-		c.doubtBatch(batch, []shard.ID{batch.Shard()})
-	}
+	c.lanes.Run(cmds, shards, replies, opt)
 	c.r.countBatched(cmds, replies)
 }

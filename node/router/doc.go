@@ -4,7 +4,7 @@
 //
 // Invariants:
 //   - A write is executed once at most. Only -TIMEOUT leaves open whether it was. Its connection
-//     then sends the shard nothing more before the write is fenced (fence.go).
+//     then sends the shard nothing more before the write is fenced (package doubts).
 //   - Commands of one connection on one shard run in their order, whichever way each takes.
 //     With Options.Ordered all do, and no write follows one that has failed (failure.go).
 //   - A command over several shards waits for all earlier ones, and all later ones wait for it.

@@ -61,6 +61,7 @@ func (c *Conn) FailPipeline() { c.failure = errPipeline }
 // EndPipeline implements coordinator.Session.
 func (c *Conn) EndPipeline() {
 	c.failure = nil
+	c.ticket.Begun = false
 	c.ticket.Leave() // if no other way has followed a refused one
 	// No pool counts what an idle connection holds. The replies are not cleared, since the
 	// caller of Do may still read them.

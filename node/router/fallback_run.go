@@ -89,7 +89,7 @@ func (f *fallback) mayResend(i int) bool {
 	if !f.transacted || f.replies[i].Code() != kv.Locked {
 		return false
 	}
-	if len(f.c.doubts) > 0 {
+	if f.c.doubts.Any() {
 		return false // a new batch must not overtake a write in doubt
 	}
 	_, cmds := f.unanswered(i)
@@ -193,7 +193,7 @@ func (f *fallback) readAgain(i int, w way) kv.Reply {
 
 func (f *fallback) send(cmds []kv.Command, id shard.ID) []kv.Reply {
 	replies := make([]kv.Reply, len(cmds))
-	f.c.send(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), replies, lanes.Options{Admitted: true})
+	f.c.send(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), replies, lanes.Options{})
 	return replies
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
-	"shardkv/node/router/lanes"
+	"shardkv/node/router/doubts"
 )
 
 const lateCopy = 20 * time.Second
@@ -47,7 +47,7 @@ func TestLaterCommandsFence(t *testing.T) {
 			}
 			took := time.Since(begin)
 			<-time.After(2 * lateCopy)
-			if took < 100*time.Millisecond || f.value(k) != "" || len(f.rows[1]) > 0 || len(c.doubts) > 0 {
+			if took < 100*time.Millisecond || f.value(k) != "" || len(f.rows[1]) > 0 || c.doubts.Any() {
 				t.Errorf("%s took %v; the shard has %v", line, took, f.rows[1])
 			}
 		})
@@ -56,7 +56,7 @@ func TestLaterCommandsFence(t *testing.T) {
 
 // If this fails, one dead group stops a program that has all its commands on one connection.
 func TestFenceOfADeadGroup(t *testing.T) {
-	for leader, grace := range map[string]time.Duration{"": 0, "n2": fenceGrace} {
+	for leader, grace := range map[string]time.Duration{"": 0, "n2": doubts.Grace} {
 		synctest.Test(t, func(t *testing.T) {
 			f, k, other := newFake(), key(1, "k"), key(2, "k")
 			r := open(t, f, nil)
@@ -76,7 +76,7 @@ func TestFenceOfADeadGroup(t *testing.T) {
 			if took := time.Since(start); took != grace {
 				t.Errorf("another group's commands took %v", took)
 			}
-			expect(t, do(t, c, "GET "+k, "GET "+other), "-"+lanes.ErrUnfenced.Error(), "v")
+			expect(t, do(t, c, "GET "+k, "GET "+other), "-"+doubts.ErrUnfenced.Error(), "v")
 			f.change(func() { f.leaders[2] = "n2" })
 			expect(t, do(t, c, "GET "+k), "nil") // the group is back within its time
 			<-time.After(2 * lateCopy)
@@ -85,4 +85,22 @@ func TestFenceOfADeadGroup(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If this fails, a write that times out at a standby is fenced again and again, since its closed shard answers with an error.
+func TestFenceSucceedsOnceItIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFake()
+		r := open(t, f, nil)
+		defer end(t, r)
+		c := timedOut(t, f, r, key(1, "k"), func() fate {
+			return fate{reply: []machine.BatchReply{{Replies: []kv.Reply{kv.ErrorReply("READONLY closed")}}}}
+		})
+		<-time.After(time.Second)
+		calls := len(f.calls())
+		<-time.After(2 * lateCopy)
+		if c.doubts.Any() || len(f.calls()) > calls {
+			t.Errorf("in doubt: %v; %d further messages", c.doubts.Any(), len(f.calls())-calls)
+		}
+	})
 }

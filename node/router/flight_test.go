@@ -31,7 +31,7 @@ func TestGivenUpThenRefused(t *testing.T) {
 		f := newFake()
 		k := key(1, "k")
 		f.fate = func(n int, a attempt) fate {
-			if a.gid == 2 && time.Since(a.at) == 0 && len(a.batches[0].Commands) == 2 {
+			if a.gid == 2 && time.Since(a.at) == 0 && len(a.batches[0].Commands) == 2 && string(a.batches[0].Commands[0].Args[1]) == "x" {
 				return fate{err: rpc.ErrRefused, delay: 300 * time.Millisecond}
 			}
 			if a.gid == 2 && n == 1 {

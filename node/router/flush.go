@@ -24,19 +24,19 @@ const maxOvertaken = 8
 var errOtherFlush = kv.NewError(kv.Unavailable, "TRYAGAIN another client's flush took until the client timeout: see shardkv status")
 
 // Flush deletes the keys of one database or of all, shard by shard. Its time counts from this
-// call. Once it has returned, only a batch in doubt can still take effect: see fence.go.
+// call. Once it has returned, only a batch in doubt can still take effect: see package doubts.
 func (c *Conn) Flush(ctx context.Context, db uint8, all bool) error {
-	c.arrive()
 	c.deadline.Start(ctx)
 	f := flush{c: c, cmd: kv.FlushCommand(db, all), arrived: time.Now(), overtaken: map[shard.ID]int{}}
-	err := c.fenceAll(ctx)
-	if err == nil {
-		err = c.r.awaitConfig(ctx, nil)
-	}
-	if err == nil {
-		err = f.run()
-	}
-	c.lanes.Wrote()
+	err := c.serve(ctx, request{writes: true}, func(ctx context.Context) error {
+		if err := c.doubts.AwaitFences(ctx); err != nil {
+			return err
+		}
+		if err := c.r.awaitConfig(ctx, nil); err != nil {
+			return err
+		}
+		return f.run()
+	})
 	if err != nil && f.begun {
 		cause := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "TIMEOUT "), "TRYAGAIN ")
 		err = kv.NewError(kv.InDoubt, "TIMEOUT some keys may remain; send the command again (for one shard: "+cause+")")
@@ -158,7 +158,7 @@ func (f *flush) sendTo(shards []shard.ID) (replies []kv.Reply, err error) {
 			cmds[i] = kv.GuardedFlush(f.cmd, counts[id].Load())
 		}
 	}
-	f.c.send(cmds, shards, replies, lanes.Options{Admitted: true, Async: true})
+	f.c.send(cmds, shards, replies, lanes.Options{Async: true})
 	for i, reply := range replies {
 		if reply.Kind == kv.Array && len(reply.Items) == 2 { // that of a guarded flush
 			counts[shards[i]].Store(uint64(reply.Items[1].Int))

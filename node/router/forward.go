@@ -12,10 +12,9 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/txn"
 	"shardkv/node/peers/rpc"
-	"shardkv/node/router/admission"
 	"shardkv/node/router/coordinator"
-	"shardkv/node/router/deadline"
 	"shardkv/node/router/delivery"
+	"shardkv/node/router/overload"
 )
 
 var _ coordinator.Forwarder = (*Conn)(nil)
@@ -28,7 +27,7 @@ const (
 // Forwards implements coordinator.Forwarder.
 func (c *Conn) Forwards(keys []kv.Key) bool {
 	r := c.r
-	if len(keys) == 0 || c.failure != nil || len(c.doubts) > 0 || !r.dispatcher.KnowsKeys() {
+	if len(keys) == 0 || c.failure != nil || c.doubts.Any() || !r.dispatcher.KnowsKeys() {
 		return false
 	}
 	gid := r.groupOf(keys[0])
@@ -62,45 +61,45 @@ func (c *Conn) ForwardConfined(ctx context.Context, keys []kv.Key, ask coordinat
 	return c.forward(ctx, keys, true, ask)
 }
 
-func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask coordinator.Forward) ([]byte, error) {
-	r, start := c.r, time.Now()
-	c.arrive()
-	if !confined && c.abandonedUpTo > 0 { // only here can its undeclared keys be checked
-		return nil, coordinator.ErrNotForwarded
+func (c *Conn) forward(ctx context.Context, keys []kv.Key, confined bool, ask coordinator.Forward) (reply []byte, err error) {
+	start := time.Now()
+	r, class := c.weighForward(keys)
+	err = c.serve(ctx, r, func(ctx context.Context) (err error) {
+		if !confined && c.doubts.BehindAbandoned() { // only here can its undeclared keys be checked
+			return coordinator.ErrNotForwarded
+		}
+		if err := c.doubts.AwaitKeys(ctx, keys); err != nil {
+			return err
+		}
+		reply, err = c.r.runAtLeader(ctx, keys, confined, ask, class)
+		return err
+	})
+	if err != coordinator.ErrNotForwarded {
+		c.r.observe(1, start)
 	}
-	class := c.forwardClass(keys)
-	if err := c.awaitForwardTurn(ctx, keys, class); err != nil {
-		r.observe(1, start)
-		c.noteWrite(err)
-		return nil, err
-	}
-	timed := deadline.WithTimeout(ctx, r.cfg.Timeout)
-	defer timed.Stop()
-	if err := c.awaitAbandoned(timed, keys); err != nil {
-		c.leave(ctx)
-		c.noteWrite(err)
-		return nil, err
-	}
+	return reply, err
+}
+
+// runAtLeader sends a transaction once, and fetches its receipt if the answer is lost.
+func (r *Router) runAtLeader(ctx context.Context, keys []kv.Key, confined bool, ask coordinator.Forward, class overload.Class) ([]byte, error) {
 	r.txns.CountWrites(coordinator.Forwarded, 1)
-	receipt, ok := r.newReceipt(timed, keys[0])
+	receipt, ok := r.newReceipt(ctx, keys[0])
 	if !ok {
 		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonUnavailable)
 		return nil, coordinator.ErrNotForwarded
 	}
-	reply, err := r.askLeader(timed, ask, receipt, class)
+	start := time.Now()
+	reply, err := r.askLeader(ctx, ask, receipt, class)
+	if ctx.Err() == context.Canceled { // The leader learns of no hang-up, and would go on serving those who have left.
+		r.Gates().NoteWait(r.groupOf(keys[0]), overload.ForwardsOf(keys[0]), time.Since(start))
+	}
 	if err == txn.ErrInDoubt {
-		reply, err = r.recall(timed, receipt, r.writableShards(keys, confined))
+		reply, err = r.recall(ctx, receipt, r.writableShards(keys, confined))
 	}
 	r.txns.EndReceipt(receipt, reply)
 	if err == coordinator.ErrNotForwarded {
 		r.txns.CountRefusal(coordinator.Forwarded, coordinator.ReasonOther)
-		return nil, err
 	}
-	c.leave(ctx)
-	r.observe(1, start)
-	c.lanes.Wrote()
-	c.doubtCommit(err)
-	c.noteWrite(err)
 	return reply, err
 }
 
@@ -130,16 +129,16 @@ func (r *Router) newReceipt(ctx context.Context, key kv.Key) (_ txn.Receipt, ok 
 }
 
 // askLeader sends a transaction once. Its errors are coordinator.ErrNotForwarded and txn.ErrInDoubt.
-func (r *Router) askLeader(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt, class admission.Class) ([]byte, error) {
+func (r *Router) askLeader(ctx context.Context, ask coordinator.Forward, receipt txn.Receipt, class overload.Class) ([]byte, error) {
 	asking, cancel := context.WithTimeout(ctx, r.cfg.Timeout*3/4) // leaves time to fetch the receipt
 	defer cancel()
 	gid := r.dispatcher.Serving(receipt.Shard)
-	timing := r.Admission().Time(gid, class, time.Time{})
+	timing := r.Gates().Time(gid, class, time.Time{})
 	out := r.forwards.Deliver(asking, delivery.Request[forwarded]{Body: forwarded{ask, receipt}, Shard: receipt.Shard, Alone: true, Once: true})[0]
 	timing.End(out.Final && out.Answer.err != coordinator.ErrNotForwarded) // That one may never have been sent.
 	switch {
 	case out.Final && out.Answer.err == coordinator.ErrLeaderOverloaded:
-		r.Admission().NoteHandBack(gid)
+		r.Gates().NoteWait(gid, overload.Forwards, r.Gates().ForwardedWait())
 	case out.Final:
 		return out.Answer.reply, out.Answer.err
 	case out.InDoubt:

@@ -23,7 +23,7 @@ func (r *Router) DBSize(ctx context.Context, within walkscope.Shards) (int64, er
 
 // CountKeys is DBSize for any database.
 func (c *Conn) CountKeys(ctx context.Context, within walkscope.Shards, db uint8) (int64, error) {
-	c.fence(ctx)
+	c.doubts.AwaitGrace(ctx)
 	return c.r.scanner.Count(ctx, within, db)
 }
 
@@ -31,13 +31,13 @@ func (c *Conn) CountKeys(ctx context.Context, within walkscope.Shards, db uint8)
 // pattern is a group.Walk.Pattern, and fn also gets the pages that it leaves empty.
 // Calls of fn do not overlap. Errors as Scan's.
 func (c *Conn) EachMatch(ctx context.Context, within walkscope.Shards, db uint8, pattern string, fn func(keys [][]byte) bool) error {
-	c.fence(ctx)
+	c.doubts.AwaitGrace(ctx)
 	return c.r.scanner.EachKey(ctx, within, db, pattern, fn)
 }
 
 // Databases returns the databases that may have keys. Errors as Scan's.
 func (c *Conn) Databases(ctx context.Context) (kv.DBSet, error) {
-	c.fence(ctx)
+	c.doubts.AwaitGrace(ctx)
 	return c.r.scanner.Databases(ctx)
 }
 

@@ -45,10 +45,9 @@ func (p *pipeline) readInGroup(end int) {
 	c := p.c
 	if end-p.from > 1 && !p.givesUpGroup() {
 		cmds, shards, replies := p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end]
-		c.weighRound(cmds, shards, p.opt.ReadOnly)
-		c.fence(c.deadline.Caller())
-		c.send(cmds, shards, replies, p.opt)
-		c.leave(c.deadline.Caller())
+		if err := p.serve(c.weighRound(cmds, shards, p.opt.ReadOnly), func() { c.send(cmds, shards, replies, p.opt) }); err != nil {
+			refuseAll(replies, err)
+		}
 		p.passTo(p.from + finalReplies(replies))
 		end = min(p.from+1, end)
 	}
@@ -72,7 +71,7 @@ func (p *pipeline) endOfGroup(end int) int {
 	c := p.c
 	first, gid := c.shards[p.from], p.groupOf(p.from)
 	for i := p.from + 1; i < end; i++ {
-		if id := c.shards[i]; id != first && (p.groupOf(i) != gid || c.unfenced(id) || c.unfenced(first)) {
+		if id := c.shards[i]; id != first && (p.groupOf(i) != gid || c.doubts.Unfenced(id) || c.doubts.Unfenced(first)) {
 			return i
 		}
 	}
@@ -90,15 +89,12 @@ func (p *pipeline) readAtOneInstant(end int) int {
 	if !ok || len(read.Parts) != len(cmds) { // A move can divide a command.
 		return 0
 	}
-	c.fence(c.deadline.Caller())
-	c.weighRound(cmds, shards, false)
-	defer c.leave(c.deadline.Caller())
-	if err := c.awaitTurnInTime(); err != nil {
+	var lookups []kv.Lookups
+	if err := p.serve(c.weighRound(cmds, shards, false), func() { lookups = c.lanes.RunSpanning(&read, replies) }); err != nil {
 		p.late = true // One group is overloaded or down, and the others need not fail with it.
 		c.deadline.Restart()
 		return 0
 	}
-	lookups := c.lanes.RunSpanning(&read, replies)
 	n := finalReplies(replies)
 	p.keep(n, end, lookups)
 	return n

@@ -23,7 +23,7 @@ func (c *Conn) spread(cmd kv.Command, opt lanes.Options) kv.Reply {
 		for keys := 0; to < len(cmds) && (to == from || keys+len(cmds[to].Args) <= most); to++ {
 			keys += len(cmds[to].Args)
 		}
-		c.round(ofPieces, cmds[from:to], shards[from:to], replies[from:to], lanes.Options{ReadOnly: opt.ReadOnly, Admitted: true})
+		c.round(ofPieces, cmds[from:to], shards[from:to], replies[from:to], lanes.Options{ReadOnly: opt.ReadOnly})
 		for _, p := range replies[from:to] {
 			size += p.Size()
 			failed = failed || p.Kind == kv.Error

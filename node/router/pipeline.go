@@ -6,7 +6,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
-	"shardkv/node/router/coordinator"
 	"shardkv/node/router/delivery"
 	"shardkv/node/router/lanes"
 )
@@ -33,7 +32,6 @@ func (c *Conn) begin(ctx context.Context, commands int) {
 }
 
 func (c *Conn) do(ctx context.Context, cmds []kv.Command, opt lanes.Options) []kv.Reply {
-	c.arrive()
 	if !c.r.dispatcher.KnowsKeys() && len(cmds) > 0 {
 		if err := c.r.awaitConfig(ctx, firstKey(cmds[0])); err != nil {
 			if slices.ContainsFunc(cmds, kv.Command.IsWrite) {
@@ -79,10 +77,10 @@ func (p *pipeline) add(i int) {
 		p.flush(i + 1)
 	case !one && hasManyKeys(cmd):
 		c.writeEarlier(i)
-		p.answer(i, c.manyKeys(cmd, c.replies[:i], p.opt))
+		p.runAlone(i, request{writes: write}, func() kv.Reply { return c.manyKeys(cmd, c.replies[:i], p.opt) })
 	case !one:
 		c.writeEarlier(i)
-		p.answer(i, p.runUnbatched(i))
+		p.runAlone(i, c.weighUnbatched(p.cmds[i:i+1]), func() kv.Reply { return c.unbatched(cmd, p.opt) })
 	default:
 		p.round.Add(id, write)
 		p.large = p.large || cmd.ValuePerKey() && len(cmd.Args)*kv.MaxValue > kv.MaxReply
@@ -102,7 +100,7 @@ func (p *pipeline) progress() {
 // readsOneGroup says whether a replica can answer a command on several shards as one read.
 func (p *pipeline) readsOneGroup(cmd kv.Command) bool {
 	r := p.c.r
-	if !cmd.Splittable() || cmd.IsWrite() || cmd.Oversized() != "" || p.opt.Redirect || len(p.c.doubts) > 0 {
+	if !cmd.Splittable() || cmd.IsWrite() || cmd.Oversized() != "" || p.opt.Redirect || p.c.doubts.Any() {
 		return false
 	}
 	keys := r.keys()
@@ -126,14 +124,25 @@ func (p *pipeline) send(end int, opt lanes.Options) {
 	c := p.c
 	cmds, shards, replies := p.cmds[p.from:end], c.shards[p.from:end], c.replies[p.from:end]
 	if p.givesUpGroup() {
-		refusal := delivery.Reason{Cause: delivery.NoLeader, Group: p.groupOf(p.from)}.Reply()
-		copy(replies, slices.Repeat([]kv.Reply{refusal}, len(replies)))
-	} else {
-		c.weighRound(cmds, shards, opt.ReadOnly)
-		c.round(p.from, cmds, shards, replies, opt)
-		c.leave(c.deadline.Caller())
+		refuseAll(replies, delivery.Reason{Cause: delivery.NoLeader, Group: p.groupOf(p.from)}.Err())
+	} else if err := p.serve(c.weighRound(cmds, shards, opt.ReadOnly), func() { c.round(p.from, cmds, shards, replies, opt) }); err != nil {
+		refuseAll(replies, err)
 	}
 	p.passTo(end)
+}
+
+// serve runs a request within the pipeline's time. It returns an error only if the way has not run.
+func (p *pipeline) serve(r request, way func()) error {
+	return p.c.serve(p.c.deadline.Caller(), r, func(context.Context) error {
+		way()
+		return nil
+	})
+}
+
+func refuseAll(replies []kv.Reply, err error) {
+	for i := range replies {
+		replies[i] = kv.ErrorOf(err).Reply()
+	}
 }
 
 // givesUpGroup says whether the next round is refused at once. Reads after READONLY need no leader.
@@ -143,19 +152,13 @@ func (p *pipeline) givesUpGroup() bool {
 
 func (p *pipeline) groupOf(i int) shard.GID { return p.c.r.dispatcher.Serving(p.c.shards[i]) }
 
-// runUnbatched executes a command that fits no round. A large one takes turns with its like instead.
-func (p *pipeline) runUnbatched(i int) kv.Reply {
-	c, cmd := p.c, p.cmds[i]
-	defer c.leave(c.deadline.Caller())
-	keys := cmd.Keys()
-	packed, _ := cmd.Packed()
-	if !coordinator.IsLarge(max(cmd.Size(), packed), len(keys)) {
-		c.weighAtomic(p.cmds[i:i+1], cmd.IsWrite(), len(keys), func(key int) shard.ID { return c.r.keys().Of(keys[key]) })
+// runAlone executes a command that fits no round.
+func (p *pipeline) runAlone(i int, r request, way func() kv.Reply) {
+	var reply kv.Reply
+	if err := p.serve(r, func() { reply = way() }); err != nil {
+		reply = kv.ErrorOf(err).Reply()
 	}
-	if err := c.awaitTurnInTime(); err != nil {
-		return kv.ErrorOf(err).Reply()
-	}
-	return c.unbatched(cmd, p.opt)
+	p.answer(i, reply)
 }
 
 // answer gives a reply to a command that is part of no round.

@@ -122,11 +122,10 @@ func TestReadOnlyInsteadOfMoved(t *testing.T) {
 	k := key(1, "k")
 	for _, hosted := range []bool{false, true} {
 		f.change(func() { f.hosts[2], f.age = hosted, time.Millisecond })
-		c := r.Conn()
 		for _, opt := range []Options{{Redirect: true}, {Redirect: true, ReadOnly: true}} {
 			for _, line := range []string{"GET " + k, "SET " + k + " v"} {
 				moved := !(hosted && opt.ReadOnly && strings.HasPrefix(line, "GET"))
-				if got := text(c.Do(t.Context(), commands(t, line), opt)[0]); strings.HasPrefix(got, "-MOVED") != moved {
+				if got := text(r.Conn().Do(t.Context(), commands(t, line), opt)[0]); strings.HasPrefix(got, "-MOVED") != moved {
 					t.Errorf("%s, hosted %v, %+v: %s", line, hosted, opt, got)
 				}
 			}

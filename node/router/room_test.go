@@ -3,6 +3,7 @@ package router
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,13 +20,19 @@ func TestPendingIsBounded(t *testing.T) {
 		defer end(t, r)
 		line := "SET " + key(1, "k") + " " + strings.Repeat("x", 1_000_000)
 		var waits []func()
-		for i := range 12 {
-			want := "-TRYAGAIN"
-			if i > 5 { // five eighths of the limit, and one that overdraws
-				want = "-OOM this node is overloaded"
-			}
-			waits = append(waits, later(0, func() { expect(t, do(t, r.Conn(), line), want) }))
-			<-time.After(time.Millisecond)
+		var outOfMemory atomic.Int64
+		for range 12 {
+			waits = append(waits, later(0, func() {
+				if got := do(t, r.Conn(), line); strings.HasPrefix(got[0], "-OOM this node is overloaded") {
+					outOfMemory.Add(1)
+				} else {
+					expect(t, got, "-TRYAGAIN")
+				}
+			}))
+		}
+		<-time.After(time.Second)
+		if used := r.cfg.Pending.Stats().Used; used/1_000_000 > 6 || used == 0 { // five eighths of the limit, and one that overdraws
+			t.Errorf("%d bytes wait", used)
 		}
 		start := time.Now()
 		expect(t, do(t, r.Conn(), "SET "+key(0, "k")+" "+strings.Repeat("v", 50_000), "DEL "+key(0, "k")), "OK", "1")
@@ -34,6 +41,9 @@ func TestPendingIsBounded(t *testing.T) {
 		}
 		for _, wait := range waits {
 			wait()
+		}
+		if outOfMemory.Load() == 0 {
+			t.Error("no write was refused for lack of memory")
 		}
 		f.change(func() { f.moving[1] = false })
 		expect(t, do(t, r.Conn(), line), "OK")
@@ -69,33 +79,34 @@ func TestRepliesWaitForMemory(t *testing.T) {
 	})
 }
 
-// Large writes to one group take turns, and those to another group do not wait for them.
-func TestLargeWritesTakeTurns(t *testing.T) {
+// If this fails, a small write waits behind seconds of large ones, or those are refused and must be sent again.
+func TestSmallWritesPassLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
-		f.moving[1] = true
-		r := open(t, f, func(*Config) {})
-		defer end(t, r)
-		value := " " + strings.Repeat("x", 1_000_000)
+		r := open(t, f, func(c *Config) {
+			c.Sender = busyLeader{f, make(chan struct{}, 1)}
+			c.Pending = pendingOf(1 << 30)
+		})
+		defer r.Close()
+		large, start := commands(t, "SET "+key(1, "k")+" "+strings.Repeat("x", 1_000_000)), time.Now()
 		var waits []func()
-		for i := range 20 {
-			want := "-TRYAGAIN shard"
-			if i >= 12 {
-				want = "-TRYAGAIN group"
-			}
-			waits = append(waits, later(0, func() { expect(t, do(t, r.Conn(), "SET "+key(1, "k")+value), want) }))
-			<-time.After(time.Millisecond)
+		for range 150 {
+			waits = append(waits, later(0, func() { expect(t, []string{text(r.Conn().Do(t.Context(), large, Options{})[0])}, "OK") }))
 		}
-		start := time.Now()
-		expect(t, do(t, r.Conn(), "SET "+key(0, "k")+value), "OK")
-		if took := time.Since(start); took > time.Second {
-			t.Errorf("writes to another group took %v", took)
+		for _, size := range []int{1, 100_000, 1, 100_000} {
+			<-time.After(2 * time.Second)
+			sent := time.Now()
+			expect(t, do(t, r.Conn(), "SET "+key(1, "small")+" "+strings.Repeat("x", size)), "OK")
+			if took := time.Since(sent); took > time.Second {
+				t.Errorf("a write of %d bytes took %v", size, took)
+			}
 		}
 		for _, wait := range waits {
 			wait()
 		}
-		f.change(func() { f.moving[1] = false })
-		expect(t, do(t, r.Conn(), "SET "+key(1, "k")+value), "OK")
+		if took := time.Since(start); took < 2*DefaultTimeout {
+			t.Errorf("all were done after %v: nothing is tested", took)
+		}
 	})
 }
 

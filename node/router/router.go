@@ -20,6 +20,7 @@ import (
 	"shardkv/node/router/coordinator"
 	"shardkv/node/router/deadline"
 	"shardkv/node/router/delivery"
+	"shardkv/node/router/doubts"
 	"shardkv/node/router/lanes"
 	"shardkv/node/router/paging"
 	"shardkv/node/router/reads"
@@ -117,7 +118,7 @@ type Router struct {
 	txns        *coordinator.Coordinator
 	cluster     func(context.Context) txn.Cluster
 	timers      *deadline.Timers
-	abandoned   abandonedWrites
+	doubts      *doubts.Set
 	logTimes    sync.Map        // shard.GID -> logTime
 	flushes     sync.Map        // flushTarget -> *flushPass
 	flushCounts []atomic.Uint64 // by shard, as last heard; see kv.GuardedFlush
@@ -134,6 +135,7 @@ func Open(c Config) (*Router, error) {
 	r.dispatcher = delivery.Open(c.Table, c.Shards, c.Self, c.Timeout, c.MaySend)
 	r.ctx = r.dispatcher.Context()
 	r.timers = deadline.NewTimers(r.ctx, c.Timeout)
+	r.doubts = doubts.New(r.dispatcher)
 	readSet := reads.New(r.dispatcher, reads.Config{
 		Self: c.Self, Timeout: c.Timeout, Table: c.Table, Sender: c.Sender, Waves: c.Waves, Metrics: reads.Metrics(c.Metrics),
 		FollowerReads: c.FollowerReads, MaxStaleness: c.MaxStaleness, Balance: c.Balance, HasWaves: r.hasWaves, Rereads: r.rereads,

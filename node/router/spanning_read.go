@@ -24,26 +24,34 @@ func (c *Conn) runReads(ctx context.Context, b coordinator.WideBatch) ([]kv.Repl
 	if c.locate(b.Commands) {
 		return nil, coordinator.ErrNotWide // In one group a transaction takes one round too, and never a second.
 	}
-	c.weighLocated(b.Commands, false)
-	if err := c.awaitTurn(ctx, c.r.cfg.Timeout); err != nil {
-		return nil, err
-	}
-	if b.NoRetry {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.r.cfg.Timeout/chainShare)
-		defer cancel()
-		defer c.deadline.Stop()
-	}
 	start := time.Now()
 	c.begin(ctx, len(b.Commands))
-	err := c.readSpanning(b.Commands, c.replies)
-	if err == coordinator.ErrNotWide || err != nil && b.NoRetry {
-		return nil, coordinator.ErrNotWide
+	r, _ := c.weighLocated(b.Commands)
+	err := c.serve(ctx, r, func(ctx context.Context) error {
+		if b.NoRetry {
+			return c.readBriefly(ctx, b.Commands)
+		}
+		return c.readSpanning(b.Commands, c.replies)
+	})
+	if err == coordinator.ErrNotWide {
+		return nil, err
 	}
 	c.recordWide(b.Commands)
 	c.r.observe(1, start)
 	c.r.txns.CountExecs(b.Execs, err)
 	return c.replies, err
+}
+
+// readBriefly is readSpanning for a chain, whose commands go another way after any failure.
+func (c *Conn) readBriefly(ctx context.Context, cmds []kv.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, c.r.cfg.Timeout/chainShare)
+	defer cancel()
+	c.deadline.Start(ctx)
+	defer c.deadline.Stop()
+	if c.readSpanning(cmds, c.replies) != nil {
+		return coordinator.ErrNotWide
+	}
+	return nil
 }
 
 // readAtomically executes a command such as MGET on several shards.
@@ -62,7 +70,7 @@ func (c *Conn) readAtomically(cmd kv.Command) kv.Reply {
 // readSpanning executes reads of several groups at one instant. It returns coordinator.ErrNotWide
 // if they need a transaction.
 func (c *Conn) readSpanning(cmds []kv.Command, replies []kv.Reply) error {
-	if !c.r.hasWaves() || len(c.doubts) > 0 {
+	if !c.r.hasWaves() || c.doubts.Any() {
 		return coordinator.ErrNotWide
 	}
 	read, ok := wave.Divide(cmds, c.r.keys(), c.r.dispatcher.Serving)

@@ -60,6 +60,6 @@ func (c *Conn) sendSome(cmds []kv.Command, shards []shard.ID, at []int) []kv.Rep
 		places[n] = shards[i]
 	}
 	replies := make([]kv.Reply, len(at))
-	c.send(some, places, replies, lanes.Options{Admitted: true, Async: true})
+	c.send(some, places, replies, lanes.Options{Async: true})
 	return replies
 }

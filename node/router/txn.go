@@ -11,7 +11,7 @@ import (
 	"shardkv/internal/txn"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/coordinator"
-	"shardkv/node/router/deadline"
+	"shardkv/node/router/overload"
 )
 
 var _ coordinator.Session = (*Conn)(nil)
@@ -29,61 +29,59 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 	if req.Receipt == nil { // otherwise the client's node does
 		defer c.r.observe(1, time.Now())
 	}
-	c.arrive()
-	defer c.leave(ctx)
-	err = cmp.Or(c.r.admit(req.Keys, redirect), c.PipelineErr())
-	if err == nil {
-		c.weighTransaction(&req)
-		err = c.awaitTransactionTurn(ctx, &req)
+	if err := cmp.Or(c.r.checkSlots(req.Keys, redirect), c.PipelineErr()); err != nil {
+		return kv.Reply{}, err
 	}
-	if err == nil {
-		timed := deadline.WithTimeout(ctx, max(c.r.cfg.Timeout, req.Timeout))
-		defer timed.Stop()
+	began := false
+	err = c.serve(ctx, c.weighTransaction(&req), func(ctx context.Context) (err error) {
+		began = true
 		c.r.recordKeys(req.Keys, !req.ReadOnly)
-		reply, err = c.run(timed, req)
-		c.lanes.Wrote()
-	}
-	if !req.ReadOnly {
-		c.noteWrite(err)
+		reply, err = c.run(ctx, req)
+		return err
+	})
+	if !began && req.Receipt != nil && c.overloadedFor(req.Keys) {
+		err = coordinator.ErrLeaderOverloaded
 	}
 	return reply, err
 }
 
-// run runs a transaction behind the connection's writes in doubt.
+// overloadedFor says whether the sender of a chain that has had no turn here should hold back its next ones.
+func (c *Conn) overloadedFor(keys []kv.Key) bool {
+	return c.forwardClass(keys) == overload.Forwards && c.r.Gates().Overloaded(c.r.groupOf(keys[0]), overload.Writes)
+}
+
+// run runs a transaction behind the writes in doubt.
 func (c *Conn) run(ctx context.Context, req coordinator.Request) (kv.Reply, error) {
 	if err := c.r.awaitConfig(ctx, nil); err != nil {
 		return kv.Reply{}, err
 	}
-	c.fence(ctx)
 	if !req.ReadOnly {
-		if err := c.awaitAbandoned(ctx, req.Keys); err != nil {
+		if err := c.doubts.AwaitKeys(ctx, req.Keys); err != nil {
 			return kv.Reply{}, err
 		}
 	}
-	req.Guard = c.guard(ctx)
+	req.Guard = c.doubts.Guard(ctx)
 	if commit := c.r.sampleRequest(&req); commit != nil {
 		defer commit.End()
 	}
-	reply, err := c.r.txns.Run(ctx, req)
-	c.doubtCommit(err)
-	return reply, err
+	return c.r.txns.Run(ctx, req)
 }
 
 // Watch implements coordinator.Session.
-func (c *Conn) Watch(ctx context.Context, keys []kv.Key, redirect bool) ([]txn.Watch, error) {
-	if err := c.r.admit(keys, redirect); err != nil {
+func (c *Conn) Watch(ctx context.Context, keys []kv.Key, redirect bool) (watches []txn.Watch, err error) {
+	if err := c.r.checkSlots(keys, redirect); err != nil {
 		return nil, err
 	}
-	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
-	defer timed.Stop()
-	c.fence(timed)
-	watches, err := c.r.txns.Watch(timed, keys)
+	err = c.serve(ctx, request{timeout: c.r.cfg.Timeout}, func(ctx context.Context) (err error) {
+		watches, err = c.r.txns.Watch(ctx, keys)
+		return err
+	})
 	c.noteWrite(err) // the EXEC that follows is refused
 	return watches, err
 }
 
-// admit refuses a transaction that is not even tried.
-func (r *Router) admit(keys []kv.Key, redirect bool) error {
+// checkSlots refuses a transaction that Redis Cluster would not run on this node.
+func (r *Router) checkSlots(keys []kv.Key, redirect bool) error {
 	for len(keys) > 0 && keys[0].IsRecord() { // It belongs to a script that declares no key.
 		keys = keys[1:]
 	}
@@ -154,8 +152,6 @@ func (c *Conn) runBody(cmds []kv.Command, body func(execFunc) error) error {
 	ctx := c.deadline.Context()
 	defer c.deadline.Resume(ctx)
 	_, err := c.run(ctx, req)
-	if !req.ReadOnly {
-		c.lanes.Wrote()
-	}
+	c.noteDoubt(err)
 	return err
 }

@@ -9,7 +9,6 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/node/router/coordinator"
-	"shardkv/node/router/deadline"
 	"shardkv/node/router/lanes"
 	"shardkv/node/router/segment"
 )
@@ -25,24 +24,18 @@ const (
 // RunWide implements coordinator.WideSession.
 func (c *Conn) RunWide(ctx context.Context, b coordinator.WideBatch, redirect bool) ([]kv.Reply, error) {
 	// The other ways deal with redirects, and with writes that have failed or are not fenced, command by command.
-	hindered := c.failure != nil || len(c.doubts) > 0 || redirect && c.r.redirects(b.Commands)
+	hindered := c.failure != nil || c.doubts.Any() || redirect && c.r.redirects(b.Commands)
 	if hindered || !c.r.dispatcher.KnowsKeys() {
 		return nil, coordinator.ErrNotWide
 	}
-	run := c.runWrites
 	if b.Unlogged {
-		run = c.runReads
+		return c.runReads(ctx, b)
 	}
-	replies, err := run(ctx, b)
-	if err != coordinator.ErrNotWide {
-		c.leave(ctx)
-	}
-	return replies, err
+	return c.runWrites(ctx, b)
 }
 
 // runWrites is RunWide for a batch that is logged.
 func (c *Conn) runWrites(ctx context.Context, b coordinator.WideBatch) ([]kv.Reply, error) {
-	c.arrive()
 	start := time.Now()
 	err := coordinator.ErrNotWide
 	inLane := c.locate(b.Commands) && len(b.Watches) == 0
@@ -58,39 +51,36 @@ func (c *Conn) runWrites(ctx context.Context, b coordinator.WideBatch) ([]kv.Rep
 	}
 	c.recordWide(b.Commands)
 	c.r.observe(1, start)
-	c.noteWrite(err)
 	return c.replies, err
 }
 
 func (c *Conn) runInLane(ctx context.Context, b coordinator.WideBatch) error {
 	c.begin(ctx, len(b.Commands))
-	c.weighLocated(b.Commands, true)
-	for _, batch := range c.lanes.RunWide(b.Commands, c.shards[0], c.replies) {
-		c.doubtBatch(batch, slices.Clone(c.shards))
-	}
-	err := wideError(c.replies[0])
+	r, memory := c.weighLocated(b.Commands)
+	r.memory = memory
+	r.home = c.shards[0]
+	err := c.serve(ctx, r, func(context.Context) error {
+		c.lanes.RunWide(b.Commands, c.shards, c.replies)
+		return wideError(c.replies[0])
+	})
 	c.r.txns.CountWide(b, err)
 	c.r.txns.CountWrites(coordinator.InWideBatch, 1)
 	c.r.countHandBack(coordinator.InWideBatch, c.replies[0])
 	return err
 }
 
-func (c *Conn) runInSteps(ctx context.Context, b coordinator.WideBatch) (err error) {
-	c.weighLocated(b.Commands, true)
-	if err := c.awaitTurn(ctx, c.r.cfg.Timeout); err != nil {
-		return err
-	}
-	timed := deadline.WithTimeout(ctx, c.r.cfg.Timeout)
-	defer timed.Stop()
-	for i := 0; i < len(b.Commands) && c.abandonedUpTo > 0; i++ {
-		if err := c.awaitAbandoned(timed, b.Commands[i].AllKeys()); err != nil {
-			return err
+func (c *Conn) runInSteps(ctx context.Context, b coordinator.WideBatch) error {
+	r, _ := c.weighLocated(b.Commands)
+	r.timeout = c.r.cfg.Timeout
+	return c.serve(ctx, r, func(ctx context.Context) (err error) {
+		for i := 0; i < len(b.Commands) && c.doubts.BehindAbandoned(); i++ {
+			if err := c.doubts.AwaitKeys(ctx, b.Commands[i].AllKeys()); err != nil {
+				return err
+			}
 		}
-	}
-	c.replies, err = c.r.txns.RunSpanning(timed, b, c.r.cfg.Caches())
-	c.lanes.Wrote()
-	c.doubtCommit(err)
-	return err
+		c.replies, err = c.r.txns.RunSpanning(ctx, b, c.r.cfg.Caches())
+		return err
+	})
 }
 
 // wideError interprets the first reply to a wide batch. It returns nil if the batch was executed.
@@ -127,7 +117,7 @@ func (r *Router) redirects(cmds []kv.Command) bool {
 	for _, cmd := range cmds {
 		keys = append(keys, cmd.AllKeys()...)
 	}
-	return r.admit(keys, true) != nil
+	return r.checkSlots(keys, true) != nil
 }
 
 // recordWide counts the keys of the commands that locate was given.

@@ -11,7 +11,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/txn"
 	"shardkv/node/router/coordinator"
-	"shardkv/node/router/lanes"
+	"shardkv/node/router/doubts"
 	"shardkv/node/router/segment"
 )
 
@@ -100,6 +100,6 @@ func TestFenceCoversEveryShard(t *testing.T) {
 		if _, err := c.RunWide(t.Context(), increments(t, 3), false); err != coordinator.ErrNotWide {
 			t.Errorf("a wide batch passed the fence: %v", err)
 		}
-		expect(t, do(t, c, "GET "+key(3, "k")), "-"+lanes.ErrUnfenced.Error())
+		expect(t, do(t, c, "GET "+key(3, "k")), "-"+doubts.ErrUnfenced.Error())
 	})
 }

@@ -16,19 +16,23 @@ const (
 	passesPerHangUp = 16
 	// The clients' patience falls to that of any hang-up at once, and rises by this part with each longer wait.
 	patienceRise = 64
+	// passesLast bridges the pause between the hang-ups of clients that began together.
+	passesLast = 5 * time.Second
 )
 
 // List is a queue. The zero value is empty. It is not safe for concurrent use.
 type List[T any] struct {
-	entries  list.List     // of entry[T], the oldest first
+	entries  list.List     // of *entry[T], the oldest first
 	young    *list.Element // Those before it have waited too long. It is nil if all have.
-	patience time.Duration // how long the clients wait
+	patience time.Duration // how long an item has waited here when that was too long
 	passes   int
+	hungUpAt time.Time // the last client
 }
 
 type entry[T any] struct {
-	item  T
-	since time.Time
+	item   T
+	since  time.Time
+	waited time.Duration // is set when it leaves the list
 }
 
 // Place is where an item waits.
@@ -39,7 +43,7 @@ func (l *List[T]) Len() int { return l.entries.Len() }
 
 // Push adds an item that begins to wait now.
 func (l *List[T]) Push(item T) Place {
-	element := l.entries.PushBack(entry[T]{item, time.Now()})
+	element := l.entries.PushBack(&entry[T]{item: item, since: time.Now()})
 	if l.young == nil {
 		l.young = element
 	}
@@ -50,7 +54,7 @@ func (l *List[T]) Push(item T) Place {
 // the parts so far would be wasted. At other times it does not, so that endless work starves nobody.
 func (l *List[T]) PushBegun(item T) Place {
 	place := l.Push(item)
-	if l.passes > 0 {
+	if l.mayPass() {
 		l.entries.MoveBefore(place.element, l.young)
 		l.young = place.element
 	}
@@ -60,18 +64,20 @@ func (l *List[T]) PushBegun(item T) Place {
 // Pop removes the item that is to be served next. The list must not be empty.
 func (l *List[T]) Pop() T {
 	next := l.entries.Front()
-	if l.passes > 0 {
+	if l.mayPass() {
 		l.passes--
 		next = l.firstYoung()
 	}
 	l.Remove(Place{next})
-	return next.Value.(entry[T]).item
+	return next.Value.(*entry[T]).item
 }
+
+func (l *List[T]) mayPass() bool { return l.passes > 0 && time.Since(l.hungUpAt) < passesLast }
 
 // firstYoung returns the oldest entry that can be answered in time, or else the newest.
 func (l *List[T]) firstYoung() *list.Element {
 	for ; l.young != nil; l.young = l.young.Next() {
-		if time.Since(l.young.Value.(entry[T]).since) <= l.patience/2 {
+		if time.Since(l.young.Value.(*entry[T]).since) <= l.patience/2 {
 			return l.young
 		}
 	}
@@ -85,21 +91,22 @@ func (l *List[T]) Remove(p Place) bool {
 	}
 	before := l.entries.Len()
 	l.entries.Remove(p.element)
-	if l.entries.Len() == 0 {
-		l.passes = 0
+	if l.entries.Len() == before {
+		return false
 	}
-	return l.entries.Len() < before
+	e := p.element.Value.(*entry[T])
+	e.waited = time.Since(e.since)
+	return true
 }
 
-// NoteHangUp says that the client of an item has left, whether or not the item still waits.
+// NoteHangUp says that the client of an item has left. The item has been removed, or was served too late.
 func (l *List[T]) NoteHangUp(p Place) {
-	waited := time.Since(p.element.Value.(entry[T]).since)
-	if l.passes == 0 {
+	waited := p.element.Value.(*entry[T]).waited
+	if !l.mayPass() {
+		l.passes = 0
 		l.patience = waited
 	}
-	l.patience = min(l.patience+l.patience/patienceRise, waited)
-	// Clients that began together hang up together, so the passes must last while the queue drains.
-	if l.passes < l.entries.Len() {
-		l.passes += passesPerHangUp
-	}
+	l.patience = min(l.patience+max(l.patience/patienceRise, time.Millisecond), waited)
+	l.passes += passesPerHangUp
+	l.hungUpAt = time.Now()
 }

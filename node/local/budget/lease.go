@@ -23,19 +23,25 @@ type Client interface {
 	Evict()
 }
 
+// Observer is told of the waits of a lease.
+type Observer interface {
+	// BeginWait may be called by several goroutines at once.
+	BeginWait() (end func())
+}
+
 // Lease is what one holder has of a pool. It is safe for concurrent use. A nil Lease
 // grants everything and counts nothing.
 type Lease struct {
 	pool   *Pool
 	client Client
 	held   atomic.Int64 // changes without pool.mu only within the Allowance
-	waited atomic.Int64 // a time.Duration
 
 	// Guarded by pool.mu.
-	counted int64  // in pool.used
-	ticket  uint64 // orders leases by age; 0 while nothing is counted or awaited
-	evicted bool
-	patient bool // see deadline.WithPatience
+	counted  int64  // in pool.used
+	ticket   uint64 // orders leases by age; 0 while nothing is counted or awaited
+	evicted  bool
+	patient  bool // see deadline.WithPatience
+	observer Observer
 }
 
 // Lease returns an empty lease. Without a client it is never evicted.
@@ -67,12 +73,13 @@ func (l *Lease) Held() int64 {
 	return l.held.Load()
 }
 
-// TakeWaited returns how long Grow has waited since the last call.
-func (l *Lease) TakeWaited() time.Duration {
-	if l == nil {
-		return 0
+// Observe gives the lease an Observer. All calls come from one goroutine.
+func (l *Lease) Observe(o Observer) {
+	if l != nil && l.observer != o {
+		l.pool.mu.Lock()
+		defer l.pool.mu.Unlock()
+		l.observer = o
 	}
-	return time.Duration(l.waited.Swap(0))
 }
 
 // Most returns how far the lease may grow, or 0 if there is no limit, and the refusal beyond that.
@@ -110,7 +117,9 @@ func (l *Lease) Grow(ctx context.Context, n int64) error {
 	}
 	waiting, stop := deadline.ForWait(ctx)
 	defer stop()
-	defer func(start time.Time) { l.waited.Add(int64(time.Since(start))) }(time.Now())
+	if w.observer != nil {
+		defer w.observer.BeginWait()()
+	}
 	select {
 	case <-w.done:
 	case <-waiting.Done():

@@ -75,7 +75,7 @@ func (p *Pool) request(l *Lease, n int64, patient bool) (*waiter, error) {
 		return nil, nil
 	}
 	p.stamp(l)
-	w := &waiter{lease: l, bytes: n, small: l.Held()+n <= smallLease, done: make(chan struct{})}
+	w := &waiter{lease: l, bytes: n, small: l.Held()+n <= smallLease, done: make(chan struct{}), observer: l.observer}
 	p.waiters.add(w)
 	if p.serve(); w.granted {
 		return nil, nil

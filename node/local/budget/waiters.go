@@ -7,11 +7,12 @@ import (
 
 // waiter is a lease's wait for more bytes.
 type waiter struct {
-	lease   *Lease
-	bytes   int64
-	small   bool // the lease will still be small with them
-	done    chan struct{}
-	granted bool
+	lease    *Lease
+	bytes    int64
+	small    bool // the lease will still be small with them
+	done     chan struct{}
+	granted  bool
+	observer Observer // of the lease, or nil
 }
 
 // waiters are those of a pool. The small ones are kept apart, since a search for them among

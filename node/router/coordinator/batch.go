@@ -21,9 +21,9 @@ const (
 	batchBytes     = 1 << 20
 	interruptAfter = 250 * time.Millisecond
 
-	// A batch whose turn comes with less than lateTurn left gets a whole timeout. Behind a long
-	// queue, every commit would otherwise end in doubt.
-	lateTurn = time.Second
+	// A batch that starts with less than lateStart left gets a whole timeout. Behind a long queue for a key,
+	// every commit would otherwise end in doubt. No gate prevents that queue, since other keys must not wait for it.
+	lateStart = time.Second
 
 	longestPause = 50 * time.Millisecond
 
@@ -64,7 +64,7 @@ func (c *Coordinator) runShared(jobs []*job) {
 	if end, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
 		shared := deadline.Like(c.ctx, ctx)
 		defer shared.Stop()
-		if time.Until(end) < lateTurn {
+		if time.Until(end) < lateStart {
 			deadline.Progress(shared, 1)
 		}
 		defer shared.CancelWithAll(contextsOf(jobs))()
@@ -138,12 +138,10 @@ func (b *batch) attempt(ctx context.Context) error {
 	b.plan.NoTouch = !slices.ContainsFunc(b.jobs, func(j *job) bool { return !j.noTouch })
 	b.plan.HoldID = txn.ID{}
 	if b.plan.WantsHolds() {
-		if id, ok := c.holdLanes.take(ctx, 0); ok {
-			defer c.holdLanes.put(id)
-			b.plan.HoldID = id
-		}
+		b.plan.HoldID = c.lanes.take()
+		defer c.lanes.put(b.plan.HoldID)
 	}
-	b.walkID = lazyID{ctx: ctx, lanes: c.holdLanes}
+	b.walkID = lazyID{lanes: c.lanes}
 	b.plan.IDs = &b.walkID
 	defer b.walkID.release()
 	a := txn.Begin(c.cluster(ctx), c.newOwner(), b.plan, keys)
@@ -263,23 +261,16 @@ func (c *Coordinator) commit(ctx context.Context, a *txn.Attempt) error {
 	if !a.Logged() {
 		return a.Validate()
 	}
-	bytes, window := a.Written(), &c.large
-	if bytes > commitUnderWay {
-		bytes, window = commitUnderWay, &c.huge
-	}
-	if a.LockMemory() > txn.MaxLockMemory/3 {
-		bytes *= 2
-	}
-	if bytes >= largeCommit && ctx.Err() == nil {
-		if !c.awaitTurn(ctx, a, window, bytes) {
+	if window, bytes := c.windowOf(a); bytes >= largeCommit && ctx.Err() == nil {
+		if !c.enterWindow(ctx, a, window, bytes) {
 			return errLargeCommits
 		}
-		defer window.Leave(bytes)
+		defer window.Release(bytes)
 	}
-	id, ok := c.lanes.take(ctx, a.Reach())
-	if !ok {
+	if ctx.Err() != nil {
 		return errLate
 	}
+	id := c.lanes.take()
 	defer c.lanes.put(id)
 	return a.Commit(id)
 }
@@ -307,12 +298,3 @@ func (b *batch) settle(j *job, err error) {
 		j.result, j.state = txn.Result{Err: err}, pending
 	}
 }
-
-// Commits of largeCommit bytes or more take turns. If all began at once, each would hold its
-// locks behind the others' Prepares until recovery aborts it. One with many keys counts twice,
-// which bounds the memory that the locks of a node's large commits take in each replica.
-const (
-	largeCommit                 = 256 << 10
-	commitUnderWay              = 4 << 20 // a larger one goes in parts
-	errLargeCommits txn.Refusal = "TRYAGAIN overloaded: too many large transactions wait on this node"
-)

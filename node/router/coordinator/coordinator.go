@@ -13,10 +13,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
+	"shardkv/internal/base/waitlist"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/node/local/budget"
 	"shardkv/node/router/deadline"
 	"shardkv/node/router/spanning"
 )
@@ -39,12 +41,11 @@ type Coordinator struct {
 	origin       uint64
 	attempts     atomic.Uint64
 	lanes        *lanes
-	receiptLanes receiptLanes // of the transactions that this node forwards
-	holdLanes    *lanes       // apart, since an attempt with holds needs one of each
-	now          func() int64 // see txn.Plan.Now
-	large        budget.Window
-	huge         budget.Window // of the commits beyond commitUnderWay, which keep their turn for long
-	advances     atomic.Uint64 // of large attempts
+	receiptLanes receiptLanes        // of the transactions that this node forwards
+	now          func() int64        // see txn.Plan.Now
+	large        *semaphore.Weighted // see window.go
+	huge         *semaphore.Weighted // of the commits beyond commitUnderWay, which stay in their window for long
+	advances     atomic.Uint64       // of large attempts
 	queues       queues
 	spanning     *spanning.Runner
 	advisor      spanning.Advisor
@@ -65,7 +66,7 @@ func New(origin uint64, cluster func(context.Context) txn.Cluster, lookedUp func
 	start := time.Now()
 	c := &Coordinator{
 		metrics: newMetrics(), cluster: cluster, lookedUp: lookedUp, origin: origin,
-		lanes: newLanes(origin, firstLane), holdLanes: newLanes(origin, firstLane+maxCommits),
+		lanes: &lanes{origin: origin}, large: semaphore.NewWeighted(windowBytes), huge: semaphore.NewWeighted(windowBytes),
 		now: func() int64 { return time.Since(start).Milliseconds() },
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -139,7 +140,8 @@ type job struct {
 	slow      bool           // a run of its body took longer than slowBody
 	metWalk   bool           // an attempt of it has walked, and was lost to others
 	state     jobState
-	turn      chan []*job // a batch to run, or nil once another goroutine is done with the job
+	place     waitlist.Place // in its queue
+	turn      chan []*job    // a batch to run, or nil once another goroutine is done with the job
 }
 
 type jobState uint8

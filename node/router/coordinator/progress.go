@@ -7,7 +7,6 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
-	"shardkv/node/local/budget"
 	"shardkv/node/router/deadline"
 )
 
@@ -85,23 +84,6 @@ func (c *Coordinator) rejoin(j *job, used []kv.Key) {
 	}
 	if j.state == isolated {
 		j.state = pending
-	}
-}
-
-// awaitTurn is window.Enter. While other large attempts advance, this one keeps its keys.
-func (c *Coordinator) awaitTurn(ctx context.Context, a *txn.Attempt, window *budget.Window, bytes int) bool {
-	entered := make(chan bool, 1)
-	go func() { entered <- window.Enter(ctx, bytes) }()
-	for seen := c.advances.Load(); ; {
-		select {
-		case ok := <-entered:
-			return ok
-		case <-time.After(interruptAfter):
-		}
-		if now := c.advances.Load(); now != seen {
-			seen = now
-			a.Waiting()
-		}
 	}
 }
 

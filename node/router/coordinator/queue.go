@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/base/waitlist"
 	"shardkv/internal/kv"
 )
 
@@ -35,13 +36,14 @@ type claim struct {
 type queue struct {
 	num     uint64
 	running bool
-	waiting []*job
+	again   []*job // that their batch has left pending, and that go first
+	waiting waitlist.List[*job]
 }
 
 // run returns once a job is no longer pending, or its context has ended.
 func (qs *queues) run(j *job, runBatch func([]*job)) {
 	q := qs.join(j)
-	defer qs.leave(j)
+	defer qs.leave(q, j)
 	for {
 		jobs := qs.await(q, j)
 		if jobs == nil {
@@ -73,14 +75,17 @@ func (qs *queues) join(j *job) (q *queue) {
 	for _, key := range j.keys {
 		qs.byKey[key] = claim{q, qs.byKey[key].jobs + 1}
 	}
-	q.waiting = append(q.waiting, j)
+	j.place = q.waiting.Push(j)
 	q.start()
 	return q
 }
 
-func (qs *queues) leave(j *job) {
+func (qs *queues) leave(q *queue, j *job) {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
+	if j.ctx.Err() == context.Canceled {
+		q.waiting.NoteHangUp(j.place)
+	}
 	for _, key := range j.keys {
 		if c := qs.byKey[key]; c.jobs > 1 {
 			qs.byKey[key] = claim{c.queue, c.jobs - 1}
@@ -98,8 +103,7 @@ func (qs *queues) await(q *queue, j *job) []*job {
 	case <-j.ctx.Done():
 	}
 	qs.mu.Lock()
-	if at := slices.Index(q.waiting, j); at >= 0 {
-		q.waiting = slices.Delete(q.waiting, at, at+1)
+	if q.remove(j) {
 		if j.result.Err == errLate && j.ctx.Err() == context.DeadlineExceeded {
 			j.result.Err = errQueued
 		}
@@ -122,21 +126,44 @@ func (qs *queues) advance(q *queue, jobs []*job, release bool) {
 			j.turn <- nil
 		}
 	}
-	q.waiting, q.running = slices.Insert(q.waiting, 0, again...), q.running && !release
+	q.again = append(again, q.again...)
+	q.running = q.running && !release
 	q.start()
 }
 
 func (q *queue) start() {
-	if q.running || len(q.waiting) == 0 {
+	if q.running || q.len() == 0 {
 		return
 	}
-	n, size := 0, 0
-	for ; n < min(len(q.waiting), batchJobs) && size < batchKeyBytes; n++ {
-		for _, key := range q.waiting[n].keys {
+	jobs := make([]*job, 0, min(q.len(), batchJobs))
+	for size := 0; len(jobs) < cap(jobs) && size < batchKeyBytes; {
+		j := q.pop()
+		jobs = append(jobs, j)
+		for _, key := range j.keys {
 			size += len(key.Name) + keyOverhead
 		}
 	}
-	jobs := slices.Clone(q.waiting[:n])
-	q.waiting, q.running = slices.Delete(q.waiting, 0, n), true
+	q.running = true
 	jobs[0].turn <- jobs
+}
+
+func (q *queue) len() int { return len(q.again) + q.waiting.Len() }
+
+func (q *queue) pop() *job {
+	if len(q.again) == 0 {
+		return q.waiting.Pop()
+	}
+	j := q.again[0]
+	q.again = slices.Delete(q.again, 0, 1)
+	return j
+}
+
+// remove says whether a job was still waiting.
+func (q *queue) remove(j *job) bool {
+	at := slices.Index(q.again, j)
+	if at < 0 {
+		return q.waiting.Remove(j.place)
+	}
+	q.again = slices.Delete(q.again, at, at+1)
+	return true
 }

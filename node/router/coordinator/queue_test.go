@@ -54,3 +54,35 @@ func TestLongQueueLeavesNoCommitInDoubt(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, the queue of a busy key serves each transaction just as its client hangs up, so nobody gets a reply.
+func TestLongQueueServesClientsThatHangUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const length, commitTime = 9 * time.Second, 300 * time.Millisecond
+		g := newOneGroup()
+		c := New(1, func(ctx context.Context) txn.Cluster { return slowCommits{g, ctx} }, nil)
+		defer c.Close()
+		var clients sync.WaitGroup
+		var done atomic.Int64
+		start := time.Now()
+		for i := range 13 * batchJobs {
+			clients.Go(func() {
+				<-time.After(time.Duration(1+i) * time.Millisecond)
+				for time.Since(start) < length {
+					caller, hangUp := context.WithCancel(t.Context())
+					timer := time.AfterFunc(2*time.Second, hangUp)
+					ctx := deadline.WithTimeout(caller, 5*time.Second)
+					_, err := c.Run(ctx, Request{Keys: []kv.Key{{Name: "hot"}}, Body: body("incr")})
+					if timer.Stop() && err == nil && time.Since(start) > length/2 && time.Since(start) < length {
+						done.Add(1)
+					}
+					ctx.Stop()
+				}
+			})
+		}
+		clients.Wait()
+		if most := int64(length / 2 / commitTime * batchJobs); done.Load() < most*8/10 {
+			t.Errorf("%d of %d are answered", done.Load(), most)
+		}
+	})
+}

@@ -91,13 +91,7 @@ func (c forSpanning) NewOwner() txn.Owner { return c.newOwner() }
 
 func (c forSpanning) CleanUp(task func(txn.Cluster) error) { c.cleanUp(task) }
 
-func (c forSpanning) TakeID(ctx context.Context, reach txn.Reach) (txn.ID, error) {
-	id, ok := c.lanes.take(ctx, reach)
-	if !ok {
-		return id, errLate
-	}
-	return id, nil
-}
+func (c forSpanning) TakeID() txn.ID { return c.lanes.take() }
 
 func (c forSpanning) Finish(id txn.ID, s *txn.SharedCommit, batches int, outcome error) {
 	c.countAttempt(s, batches, outcome)

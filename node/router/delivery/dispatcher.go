@@ -25,7 +25,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
 	"shardkv/node/peers/rpc"
-	"shardkv/node/router/admission"
+	"shardkv/node/router/overload"
 )
 
 // Table is the part of router.Table that tells where shards are and who leads.
@@ -44,7 +44,7 @@ type Dispatcher struct {
 	self     string
 	timeout  time.Duration
 	maySend  func(shard.GID) bool
-	gates    *admission.Controller
+	gates    *overload.Controller
 	pacer    pacer
 	senders  *workers.Pool[func()]
 	sessions sync.Map // shard.GID -> *leaderSession
@@ -60,7 +60,7 @@ type Dispatcher struct {
 // and holds back the messages to a group while it says false.
 func Open(table Table, shards int, self string, timeout time.Duration, maySend func(shard.GID) bool) *Dispatcher {
 	d := &Dispatcher{Locator: newLocator(table, shards), table: table, self: self, timeout: timeout, maySend: maySend, pacer: pacer{kick: make(chan struct{}, 1)}}
-	d.gates = admission.New(timeout)
+	d.gates = overload.New(timeout)
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.senders = workers.New(func(f func()) { f() }, d.Start, d.ctx.Done())
 	d.wg.Go(d.pace)
@@ -106,8 +106,8 @@ func (d *Dispatcher) Leads(gid shard.GID) bool {
 // Timeout returns how long a client waits.
 func (d *Dispatcher) Timeout() time.Duration { return d.timeout }
 
-// Admission returns the gates, which learn from the latency of messages.
-func (d *Dispatcher) Admission() *admission.Controller { return d.gates }
+// Gates returns the gates, which learn from the latency of messages.
+func (d *Dispatcher) Gates() *overload.Controller { return d.gates }
 
 // Message describes a call.
 type Message struct {
@@ -116,7 +116,7 @@ type Message struct {
 	Until  time.Time // if zero, the call outlasts every client that waits now
 	Expiry time.Time // when the first of its clients gives up, after which it must not be executed; or zero
 
-	Class    admission.Class
+	Class    overload.Class
 	QueuedAt time.Time // of its oldest request that is tried for the first time; or zero
 }
 

@@ -10,7 +10,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
-	"shardkv/node/router/admission"
+	"shardkv/node/router/overload"
 )
 
 // A message of a Service has so many requests and bytes at most; a larger request travels alone.
@@ -31,7 +31,7 @@ type Request[Q any] struct {
 	Caches  kv.DBSet // in which it may wait for eviction; it shares messages only with its like
 	InDoubt bool     // set by the Service once a copy may have been executed
 
-	Class admission.Class // of its messages, unless it is Alone
+	Class overload.Class // of its messages, unless it is Alone
 }
 
 // Outcome is what became of a Request.

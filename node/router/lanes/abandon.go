@@ -9,9 +9,10 @@ import (
 // abandon answers the commands of a segment whose time is up. Those that are in no batch
 // yet are taken out: they were certainly not executed. Of the others nobody knows. A batch
 // that nobody waits for any more is given up. The next one has a higher number, and once
-// that is executed the group refuses the old one. unknown says that some were in a batch.
-func (q *queue) abandon(s *segment.Segment) (unknown bool) {
+// that is executed the group refuses the old one. unknown says that some were in the batch with the number seq.
+func (q *queue) abandon(s *segment.Segment) (seq uint64, unknown bool) {
 	q.mu.Lock()
+	seq = q.seq
 	out := false
 	for _, o := range s.Ops {
 		switch o.State {
@@ -31,7 +32,7 @@ func (q *queue) abandon(s *segment.Segment) (unknown bool) {
 			o.Kick()
 		}
 	}
-	return unknown
+	return seq, unknown
 }
 
 // takeOut removes the answered commands from those that wait.

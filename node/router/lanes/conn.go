@@ -1,7 +1,7 @@
 package lanes
 
 import (
-	"slices"
+	"context"
 	"time"
 
 	"shardkv/internal/kv"
@@ -9,6 +9,7 @@ import (
 	"shardkv/node/local/budget"
 	"shardkv/node/router/deadline"
 	"shardkv/node/router/delivery"
+	"shardkv/node/router/doubts"
 	"shardkv/node/router/reads"
 	"shardkv/node/router/segment"
 )
@@ -18,7 +19,6 @@ type Options struct {
 	Redirect bool // Config.Redirect may answer its commands
 	ReadOnly bool // this node's replicas answer reads; see reads.Config.MaxStaleness
 	Ordered  bool // its commands are on one shard, or are reads of one group, and run in their order
-	Admitted bool // its commands stem from an admitted request, so they are neither redirected nor wait for memory
 	Async    bool // the caller sends nothing itself, and so notices the end of its context at once
 }
 
@@ -26,53 +26,42 @@ type Options struct {
 type Conn struct {
 	set      *Set
 	deadline *deadline.Deadline
-	fences   Fences
-	turn     func() error
+	doubts   *doubts.Conn  // nil for a Conn that only fences
 	lane     int           // for when none is idle
 	pinned   *queue        // takes all writes, of a Conn that only fences
 	writes   *budget.Lease // of the present round
+	home     shard.ID      // of that lease; see TakeMemory
 	floor    time.Time     // this connection's writes were all acknowledged by then
 }
 
-// Fences says which commands must wait for earlier writes. Whoever ends a wait pokes the Notify of
-// the connection's deadline.
-type Fences struct {
-	// Unfenced says whether a write of the connection may yet reach a shard.
-	Unfenced func(shard.ID) bool
-	// Abandoned says whether the write of a client that has left could land behind a write to a shard.
-	Abandoned func(shard.ID, *kv.Command) bool
-}
-
-// Conn returns a Conn whose rounds end at d. Once a round has its memory, it calls turn, which
-// waits until the round may begin or refuses it.
-func (set *Set) Conn(d *deadline.Deadline, fences Fences, turn func() error) *Conn {
+// Conn returns a Conn whose rounds end at d. Their commands wait for the writes that doubts knows, and add their own.
+func (set *Set) Conn(d *deadline.Deadline, doubts *doubts.Conn) *Conn {
 	lane := int(set.next.Add(1)) % set.cfg.Lanes
-	return &Conn{set: set, deadline: d, fences: fences, turn: turn, lane: lane, writes: set.cfg.Pending.Lease(nil)}
+	return &Conn{set: set, deadline: d, doubts: doubts, lane: lane, writes: set.cfg.Pending.Lease(nil)}
 }
 
-// Wrote notes a write that went another way, which stale reads must show too.
+// Wrote notes the end of a request with writes, which stale reads must show from now on.
 func (c *Conn) Wrote() { c.floor = time.Now() }
 
 // Run executes a round: cmds[i] on shards[i], those of one shard in their order, and different
-// shards side by side. It fills in every reply by the deadline, and returns the batches in doubt.
-func (c *Conn) Run(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) []Doubt {
-	return c.complete(c.begin(cmds, shards, opt), replies, opt.Async)
+// shards side by side. It fills in every reply by the deadline.
+func (c *Conn) Run(cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt Options) {
+	c.complete(c.begin(cmds, shards, opt), replies, opt.Async)
 }
 
 // complete executes the segments of a round, and ends it.
-func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) (doubts []Doubt) {
+func (c *Conn) complete(r *roundState, replies []kv.Reply, async bool) {
 	finished := len(r.segs) == 0 || c.await(r, async)
 	if !finished {
-		doubts = c.expire(r)
+		c.expire(r)
 	} else if c.writes.Held() > budget.WriteAllowance {
-		c.set.plainOutbox(c.set.dispatcher.Serving(r.lastWrite)).written.Add(1)
+		c.set.plainOutbox(c.set.dispatcher.Serving(c.home)).written.Add(1)
 		c.set.written.Add(1)
 	}
 	c.end(r, replies)
 	if finished {
 		r.recycle() // else a batch may still hold some of it
 	}
-	return doubts
 }
 
 func (c *Conn) newRound(cmds []kv.Command) *roundState {
@@ -93,25 +82,12 @@ func (c *Conn) newReadRound() *roundState {
 // begin makes the segments of a round.
 func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundState {
 	r := c.newRound(cmds)
-	overload := c.admitWrites(r, cmds, shards, opt)
-	var refusal error
-	if overload == nil {
-		refusal = c.awaitTurn(r)
-	}
 	r.allocate(len(cmds))
-	if refusal != nil {
-		r.refuse(refusal)
-		return r
-	}
 	for i := range cmds {
 		o := &r.ops[i]
 		o.Cmd = cmds[i]
 		o.Shard = shards[i]
-		if overload != nil && o.Cmd.IsWrite() {
-			o.Reply = kv.ErrorOf(overload).Reply()
-			continue
-		}
-		if opt.Redirect && !opt.Admitted {
+		if opt.Redirect {
 			if moved, ok := c.set.cfg.Redirect(o.Cmd, shards[i], opt.ReadOnly); ok {
 				o.Reply = moved
 				continue
@@ -125,14 +101,6 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundSt
 		r.link(o, behind, len(cmds) == 1, segment.ReadState{ReadOnly: opt.ReadOnly, Hot: hot})
 	}
 	return r
-}
-
-// awaitTurn comes after the wait for memory, which may be far longer. So the memory for writes
-// also bounds the queue for turns, and a small write does not wait behind all large ones.
-func (c *Conn) awaitTurn(r *roundState) error {
-	err := c.turn()
-	r.call.Until = c.deadline.At()
-	return err
 }
 
 // await submits the segments in their turn until all are finished; false if
@@ -198,13 +166,13 @@ func (c *Conn) submit(r *roundState) {
 
 // mustWait returns why a segment may not be submitted yet, or nil.
 func (c *Conn) mustWait(s *segment.Segment) error {
-	switch {
-	case c.pinned != nil: // A fence waits for no other.
+	if c.pinned != nil || c.doubts.Clear() { // A fence waits for no other.
 		return nil
-	case c.fences.Unfenced(s.Shard):
-		return ErrUnfenced
-	case s.Write && slices.ContainsFunc(s.Ops, func(o *segment.Op) bool { return c.fences.Abandoned(s.Shard, &o.Cmd) }):
-		return ErrBehindAbandoned
+	}
+	for _, o := range s.Ops {
+		if err := c.doubts.Check(s.Shard, &o.Cmd); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -228,31 +196,28 @@ func (c *Conn) send(r *roundState, async bool) (inline bool) {
 }
 
 // expire answers everything that has no outcome.
-func (c *Conn) expire(r *roundState) (doubts []Doubt) {
+func (c *Conn) expire(r *roundState) {
 	for i := range r.segs {
 		s := &r.segs[i]
 		switch {
 		case !s.Submitted:
-			c.refuseAll(s, doubts)
+			c.refuseAll(s)
 		case s.Write:
 			q := c.chosenQueue(s, r.class)
-			if unknown := q.abandon(s); unknown {
-				doubts = append(doubts, Doubt{q})
+			if seq, unknown := q.abandon(s); unknown && c.pinned == nil {
+				c.doubts.Add(r.shardsOf(s), func(ctx context.Context) bool { return q.fence(ctx, seq) })
 			}
 		default:
 			s.Expire(c.set.dispatcher.Explain)
 		}
 	}
-	return doubts
 }
 
-// refuseAll answers commands whose turn did not come.
-func (c *Conn) refuseAll(s *segment.Segment, doubts []Doubt) {
+// refuseAll answers commands that were never submitted.
+func (c *Conn) refuseAll(s *segment.Segment) {
 	reply := delivery.Reason{}.Reply()
 	if err := c.mustWait(s); err != nil {
 		reply = kv.ErrorOf(err).Reply()
-	} else if slices.ContainsFunc(doubts, func(d Doubt) bool { return d.Shard() == s.Shard }) {
-		reply = kv.ErrorOf(ErrUnfenced).Reply()
 	}
 	for _, o := range s.Ops {
 		o.Reply = reply
@@ -263,13 +228,9 @@ func (c *Conn) refuseAll(s *segment.Segment, doubts []Doubt) {
 func (c *Conn) end(r *roundState, replies []kv.Reply) {
 	r.client.Leave()
 	c.writes.Release()
-	c.leaveWindows(r)
 	r.call.Replies.Shrink(r.spare)
 	r.spare = 0
 	for i := range replies {
 		replies[i] = r.ops[i].Reply
-	}
-	if r.wrote {
-		c.Wrote()
 	}
 }

@@ -1,5 +1,5 @@
 // Package lanes sends plain commands, each of which has its keys in one shard. Conn.Run
-// executes a round of them until a deadline, and returns their replies and the batches in doubt.
+// executes a round of them until a deadline, and gives the batches in doubt to package doubts.
 // Conn.RunWide does so for commands that run atomically on several shards of a group.
 // Conn.RunSpanning reads several groups at one instant. Package reads sends all reads, and package
 // segment keeps them in order with the writes.

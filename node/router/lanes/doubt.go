@@ -1,37 +1,45 @@
 package lanes
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/router/deadline"
 )
 
-// ErrUnfenced refuses a command that a write in doubt could still overtake.
-var ErrUnfenced = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an earlier write of this connection that got -TIMEOUT may still reach the shard")
-
-// ErrBehindAbandoned refuses a write that the write of a client that has left could still overtake.
-var ErrBehindAbandoned = kv.NewError(kv.Unavailable, "TRYAGAIN not executed, because an earlier write whose client has hung up may still reach the shard: see shardkv status")
-
 // doubtReply is shared: nobody changes a reply's bytes.
 var doubtReply = kv.CodedError(kv.InDoubt, "TIMEOUT no outcome within the client timeout; the write may or may not have been executed")
 
-// Doubt is a batch with writes that were answered -TIMEOUT, and may yet take effect.
-type Doubt struct{ queue *queue }
-
-// Shard returns the shard of the batch.
-func (d Doubt) Shard() shard.ID { return d.queue.shard }
-
-// Fence says whether it has logged a later batch of the same queue in time. No copy of the
-// batch in doubt can pass that.
-func (d Doubt) Fence(until *deadline.Deadline) bool {
-	set := d.queue.set
-	c := set.Conn(until, Fences{}, func() error { return nil })
-	c.pinned = d.queue
+// fence says whether the batch with some number can no longer take effect, since the group has logged
+// that or a later one. Unless other writes have seen to that, it sends an empty one.
+func (q *queue) fence(ctx context.Context, seq uint64) bool {
+	if q.hasLogged(seq) {
+		return true
+	}
+	until := deadline.New(q.set.timers)
+	until.Start(ctx)
+	defer until.Stop()
+	c := q.set.Conn(until, nil)
+	c.pinned = q
 	var reply [1]kv.Reply
-	c.Run([]kv.Command{emptyWrite(d.Shard(), set.dispatcher.Keys())}, []shard.ID{d.Shard()}, reply[:], Options{Admitted: true, Async: true})
-	return reply[0].Kind == kv.Int
+	c.Run([]kv.Command{emptyWrite(q.shard, q.set.dispatcher.Keys())}, []shard.ID{q.shard}, reply[:], Options{Async: true})
+	return q.hasLogged(seq)
+}
+
+func (q *queue) hasLogged(seq uint64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.logged >= seq
+}
+
+// noteLogged is told the replies to the present batch. A leader with a full disk answers -OOM without logging anything.
+func (q *queue) noteLogged(replies []kv.Reply) {
+	if !slices.ContainsFunc(replies, func(p kv.Reply) bool { return p.Code() == kv.NoSpace }) {
+		q.logged = q.seq
+	}
 }
 
 // emptyWrite returns a write to a shard that changes no key. Unlike a batch without commands,

@@ -5,9 +5,8 @@ import (
 	"sync/atomic"
 
 	"shardkv/internal/shard"
-	"shardkv/node/local/budget"
-	"shardkv/node/router/admission"
 	"shardkv/node/router/delivery"
+	"shardkv/node/router/overload"
 	"shardkv/node/router/segment"
 )
 
@@ -15,10 +14,9 @@ import (
 type writeOutbox struct {
 	set     *Set
 	gid     shard.GID
-	class   admission.Class
+	class   overload.Class
 	clock   logClock
 	writes  delivery.SendQueue[*queue]
-	large   budget.Window // of writes with a large argument
 	written atomic.Uint64 // rounds that have finished in time, and given memory for writes back
 
 	toCaches sync.Map // class -> *writeOutbox for the writes to a cache, since a leader delays a message as a whole
@@ -33,7 +31,7 @@ func (set *Set) writeOutbox(gid shard.GID, c class) *writeOutbox {
 	}
 	o, ok := plain.toCaches.Load(cache)
 	if !ok {
-		o, _ = plain.toCaches.LoadOrStore(cache, &writeOutbox{set: set, gid: gid, class: admission.WritesToCache(cache.db())})
+		o, _ = plain.toCaches.LoadOrStore(cache, &writeOutbox{set: set, gid: gid, class: overload.WritesToCache(cache.db())})
 	}
 	return o.(*writeOutbox)
 }
@@ -41,7 +39,7 @@ func (set *Set) writeOutbox(gid shard.GID, c class) *writeOutbox {
 func (set *Set) plainOutbox(gid shard.GID) *writeOutbox {
 	o, ok := set.outboxes.Load(gid)
 	if !ok {
-		o, _ = set.outboxes.LoadOrStore(gid, &writeOutbox{set: set, gid: gid, class: admission.Writes})
+		o, _ = set.outboxes.LoadOrStore(gid, &writeOutbox{set: set, gid: gid, class: overload.Writes})
 	}
 	return o.(*writeOutbox)
 }

@@ -68,6 +68,7 @@ type queue struct {
 	weight    int           // of batch
 	inDoubt   bool          // an attempt of batch may have been executed: its boundaries are frozen
 	seq       uint64        // number of the batch, or of the next one
+	logged    uint64        // the highest number that the group is known to have logged
 	stamp     int64
 	flight    uint64          // number of the attempt; what is said of an earlier one counts no more
 	attempts  int             // refused or doubtful ones in a row
@@ -244,6 +245,7 @@ func (q *queue) answered(flight uint64, gid shard.GID, p machine.BatchReply) nex
 	}
 	switch {
 	case p.Code == machine.OK && len(p.Replies) == len(q.batch):
+		q.noteLogged(p.Replies)
 		q.dropIfLarge(p.Replies)
 		if slices.ContainsFunc(p.Replies, isDeferred) {
 			return q.handBackRest(p.Replies)

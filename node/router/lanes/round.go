@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/router/reads"
 	"shardkv/node/router/segment"
@@ -24,12 +23,9 @@ type roundState struct {
 	stale   []*segment.Segment // reads that this node's replicas may answer as they stand
 	large   []*segment.Segment // reads that the connection must send alone
 	spare   int64              // bytes set aside for them and not used
-	wrote   bool
 	client  reads.Client
-	class   class // of all its writes
-
-	lastWrite shard.ID          // the shard of the last write, whose group a wait for memory watches
-	windows   map[shard.GID]int // bytes that its large writes take of each group's window
+	class   class      // of all its writes
+	wide    []shard.ID // the shards of all keys, if it is a wide batch
 }
 
 // target is an outbox of writes or a queue of reads that a round has put something into.
@@ -44,7 +40,7 @@ const maxPooledOps = 64
 
 var roundStates = sync.Pool{New: func() any { return new(roundState) }}
 
-// allocate gives a round n empty commands. That comes after its waits, so that a queued round takes little memory.
+// allocate gives a round n empty commands.
 func (r *roundState) allocate(n int) {
 	r.ops = slices.Grow(r.ops, n)[:n]
 	r.segs = slices.Grow(r.segs, n)
@@ -62,7 +58,9 @@ func (r *roundState) recycle() {
 	clear(r.targets)
 	clear(r.stale)
 	r.ops, r.segs, r.ready, r.targets, r.stale = r.ops[:0], r.segs[:0], r.ready[:0], r.targets[:0], r.stale[:0]
-	r.call.Notify, r.call.Replies, r.wrote = nil, nil, false
+	r.wide = nil
+	r.call.Notify = nil
+	r.call.Replies = nil
 	r.call.Caller = nil
 	roundStates.Put(r)
 }
@@ -71,7 +69,6 @@ func (r *roundState) recycle() {
 // its own. single says that it need not look for any.
 func (r *roundState) link(o *segment.Op, id shard.ID, single bool, read segment.ReadState) {
 	write := o.Cmd.IsWrite()
-	r.wrote = r.wrote || write
 	var last *segment.Segment
 	if !single {
 		if r.last == nil {
@@ -126,9 +123,10 @@ func (r *roundState) kick() {
 	}
 }
 
-// refuse answers all commands of a round that has no segments.
-func (r *roundState) refuse(err error) {
-	for i := range r.ops {
-		r.ops[i].Reply = kv.ErrorOf(err).Reply()
+// shardsOf returns the shards that the batch of a segment may write, that of its lane first.
+func (r *roundState) shardsOf(s *segment.Segment) []shard.ID {
+	if r.wide != nil {
+		return slices.Clone(r.wide)
 	}
+	return []shard.ID{s.Shard}
 }

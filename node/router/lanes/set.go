@@ -11,14 +11,13 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/local/budget"
+	"shardkv/node/router/deadline"
 	"shardkv/node/router/delivery"
 	"shardkv/node/router/reads"
 )
 
-const (
-	smallReplies    = 4 << 10 // bytes of a batch's replies that are not worth a step that drops them
-	commandOverhead = 256     // what a waiting command costs beside its bytes
-)
+// smallReplies is the bytes of a batch's replies that are not worth a step that drops them.
+const smallReplies = 4 << 10
 
 // Sender is the part of router.Sender that carries writes.
 type Sender interface {
@@ -53,6 +52,7 @@ type Set struct {
 	written    atomic.Uint64 // the sum of writeOutbox.written
 	outboxes   sync.Map      // shard.GID -> *writeOutbox
 	writers    *workers.Pool[*writeOutbox]
+	timers     *deadline.Timers // of fences
 }
 
 // New returns a Set that sends until d is closed. It leaves the reads of its rounds to r.
@@ -61,6 +61,7 @@ func New(d *delivery.Dispatcher, r *reads.Set, c Config) *Set {
 		cfg:        c,
 		dispatcher: d,
 		reads:      r,
+		timers:     deadline.NewTimers(d.Context(), c.Timeout),
 		writers:    workers.New((*writeOutbox).drain, d.Start, d.Context().Done()),
 	}
 }

@@ -1,39 +1,29 @@
 package lanes
 
 import (
-	"slices"
-
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/node/router/segment"
 )
 
-// RunWide executes commands, reads among them, in one wide batch that is deduplicated at home. They
-// must fit a batch. Either each gets its own reply, or all get the same: one that is HandedBack, a
+// RunWide executes commands, reads among them, in one wide batch that is deduplicated at the first of
+// their shards. They must fit a batch. Either each gets its own reply, or all get the same: one that is HandedBack, a
 // refusal or -TIMEOUT. The connection must have no unfenced writes.
-func (c *Conn) RunWide(cmds []kv.Command, home shard.ID, replies []kv.Reply) []Doubt {
+func (c *Conn) RunWide(cmds []kv.Command, shards []shard.ID, replies []kv.Reply) {
 	r := c.newRound(cmds)
 	r.class |= wideClass
-	overload := c.admitWrites(r, cmds, slices.Repeat([]shard.ID{home}, len(cmds)), Options{})
-	if overload == nil {
-		overload = c.awaitTurn(r)
-	}
+	r.wide = shards
 	r.allocate(len(cmds))
-	if overload != nil {
-		r.refuse(overload)
-		return c.complete(r, replies, false)
-	}
 	r.segs = r.segs[:1]
 	s := &r.segs[0]
-	*s = segment.Segment{Shard: home, Write: true, Ops: make([]*segment.Op, 0, len(cmds))}
+	*s = segment.Segment{Shard: shards[0], Write: true, Ops: make([]*segment.Op, 0, len(cmds))}
 	r.call.Add(s, nil)
 	for i := range cmds {
 		r.ops[i].Cmd = cmds[i]
 		s.Add(&r.ops[i])
 	}
 	r.ready = append(r.ready, s)
-	r.wrote = true
-	return c.complete(r, replies, false)
+	c.complete(r, replies, false)
 }
 
 // unit returns the number and weight of the waiting commands, from an index on, that no batch may

@@ -8,7 +8,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
 	"shardkv/internal/wave"
-	"shardkv/node/router/admission"
+	"shardkv/node/router/overload"
 	"shardkv/node/router/segment"
 )
 
@@ -44,11 +44,11 @@ func (m *message) recycle() {
 	messagePool.Put(m)
 }
 
-func (m *message) class() admission.Class {
+func (m *message) class() overload.Class {
 	if m.reserved != 0 { // A large read takes long without any load.
-		return admission.Unmetered
+		return overload.Unmetered
 	}
-	return admission.Reads
+	return overload.Reads
 }
 
 // fill takes reads from the message's segments, in order, up to the first that does

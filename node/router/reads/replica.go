@@ -86,7 +86,7 @@ func (o *outbox) tryReplica(m *message, how Balance) bool {
 
 func (o *outbox) askReplica(node string, m *message) ([]group.ReadReply, error) {
 	ctx := o.set.replicaTimers.Next()
-	timing := o.set.dispatcher.Admission().Time(o.gid, m.class(), m.queuedAt)
+	timing := o.set.dispatcher.Gates().Time(o.gid, m.class(), m.queuedAt)
 	replies, err := o.set.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
 	timing.End(err == nil)
 	if err == nil {

@@ -41,17 +41,10 @@ func (r *Runner) runPhases(via route, jobs []*job) (refused []shard.GID, err err
 		ctx = shared
 	}
 	batches := make([]*txn.SpanningBatch, len(jobs))
-	var reach txn.Reach
 	for i, j := range jobs {
 		batches[i] = j.batch
-		reach |= j.batch.Reach()
 	}
-	waiting, cancel := timeoutIf(ctx, divisible(jobs), slowCommit)
-	defer cancel()
-	id, err := r.coordinator.TakeID(waiting, reach)
-	if err != nil {
-		return nil, err
-	}
+	id := r.coordinator.TakeID()
 	s := txn.NewSharedCommit(id, via.home, batches...)
 	err = r.prepare(ctx, s, via, jobs)
 	if err == nil {

@@ -37,8 +37,8 @@ type Coordinator interface {
 	Cluster(context.Context) txn.Cluster
 	// NewOwner returns a name under which to queue for keys.
 	NewOwner() txn.Owner
-	// TakeID waits for a free lane. Finish must follow.
-	TakeID(context.Context, txn.Reach) (txn.ID, error)
+	// TakeID takes a lane. Finish must follow.
+	TakeID() txn.ID
 	// CleanUp runs a task in the background.
 	CleanUp(func(txn.Cluster) error)
 	// Finish counts an attempt of so many batches, frees its lane, and begins to release its locks.

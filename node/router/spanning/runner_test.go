@@ -43,11 +43,11 @@ func inGroups(t *testing.T, test func(*testing.T, *groups)) {
 	})
 }
 
-func (g *groups) Cluster(ctx context.Context) txn.Cluster           { return cluster{g, ctx} }
-func (g *groups) CleanUp(func(txn.Cluster) error)                   {}
-func (g *groups) NewOwner() txn.Owner                               { return txn.Owner{} }
-func (g *groups) TakeID(context.Context, txn.Reach) (txn.ID, error) { return txn.ID{}, nil }
-func (g *groups) Finish(txn.ID, *txn.SharedCommit, int, error)      {}
+func (g *groups) Cluster(ctx context.Context) txn.Cluster      { return cluster{g, ctx} }
+func (g *groups) CleanUp(func(txn.Cluster) error)              {}
+func (g *groups) NewOwner() txn.Owner                          { return txn.Owner{} }
+func (g *groups) TakeID() txn.ID                               { return txn.ID{} }
+func (g *groups) Finish(txn.ID, *txn.SharedCommit, int, error) {}
 
 type cluster struct {
 	*groups

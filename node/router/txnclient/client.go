@@ -13,8 +13,8 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
 	"shardkv/internal/version"
-	"shardkv/node/router/admission"
 	"shardkv/node/router/delivery"
+	"shardkv/node/router/overload"
 )
 
 // Sender is the part of router.Sender that transactions need.
@@ -65,7 +65,7 @@ func (c *cluster) Query(queries []txn.Query) ([]txn.Answer, error) {
 	for i, q := range queries {
 		s, ok := q.Route(c.Keys()), false
 		if answers[i], ok = c.queryLocally(q, s); !ok {
-			requests = append(requests, delivery.Request[txn.Query]{Body: q, Shard: s, Group: q.Group, Size: q.Size(), Alone: q.Waits(), Once: !q.Retry, Class: admission.Queries})
+			requests = append(requests, delivery.Request[txn.Query]{Body: q, Shard: s, Group: q.Group, Size: q.Size(), Alone: q.Waits(), Once: !q.Retry, Class: overload.Queries})
 			remote = append(remote, &answers[i])
 		}
 	}
@@ -87,7 +87,7 @@ func (c *cluster) Send(steps []txn.Step) []error {
 		writes := steps[i].Kind == txn.Prepare || steps[i].Kind == txn.Commit // the others clean up
 		size := machine.StepBatch(&steps[i], false).Size()
 		caches := c.filledCaches(&steps[i])
-		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes, Caches: caches, Class: admission.WritesTo(caches)}
+		requests[i] = delivery.Request[*txn.Step]{Body: &steps[i], Shard: steps[i].Shard, Size: size, Writes: writes, Caches: caches, Class: overload.WritesTo(caches)}
 	}
 	start := time.Now()
 	for i, out := range c.steps.Deliver(c.ctx, requests...) {
