@@ -37,6 +37,8 @@ func (plainConn) ForwardConfined(context.Context, []kv.Key, coordinator.Forward)
 
 func (plainConn) Watch(context.Context, []kv.Key, bool) ([]txn.Watch, error) { return nil, errNotFaked }
 
+func (plainConn) JoinCrowd() bool                      { return false }
+func (plainConn) AwaitCrowd(context.Context)           {}
 func (plainConn) Abandon(func() []kv.Key, bool) func() { return func() {} }
 func (plainConn) SpansGroups([]kv.Key) bool            { return false }
 func (plainConn) Forwards([]kv.Key) bool               { return false }

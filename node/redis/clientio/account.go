@@ -68,6 +68,9 @@ func (a *Account) Grow(n int64, wait bool) bool {
 	if !ok {
 		reading := a.reading.Swap(false) // this wait is not the client's fault
 		ok = a.buffers.Grow(a.ctx, n) == nil
+		if ok && hasGivenUp(a.conn.output.raw) {
+			a.conn.Abort()
+		}
 		a.active.Store(a.conn.pool.now())
 		defer a.reading.Store(reading)
 	}

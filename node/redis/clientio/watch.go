@@ -18,8 +18,8 @@ const (
 // Observer is told what WatchHangUp sees. The calls come from other goroutines.
 type Observer interface {
 	// InputEnded says that the client has closed at least its sending half. It may be repeated by
-	// a later watch.
-	InputEnded()
+	// a later watch. With gaveUp it is certain that nobody waits for the replies.
+	InputEnded(gaveUp bool)
 	// HungUp says that nobody waits for the replies.
 	HungUp()
 }
@@ -101,7 +101,8 @@ func (c *Conn) WatchHangUp(o Observer, costly bool) Watcher {
 
 func (c *Conn) awaitHangUp(o Observer) {
 	watched := &c.pool.watched
-	socket := watched.add(c.output.raw, o, c.watch.ended)
+	unsent := c.Writer.Sent() > c.counted.Load()
+	socket := watched.add(&watchedSocket{raw: c.output.raw, observer: o, ended: c.watch.ended, unsent: unsent})
 	defer watched.remove(socket)
 	silence, err := c.readAhead()
 	c.watch.waiting = errors.Is(err, os.ErrDeadlineExceeded)
@@ -112,12 +113,19 @@ func (c *Conn) awaitHangUp(o Observer) {
 	}
 	if err != nil {
 		c.watch.ended = true
+		silence = silence || hasGivenUp(c.output.raw)
 		watched.report(socket)
 	}
-	if (silence || c.watch.costly) && c.hasClosed(silence, err) {
+	if (silence || c.watch.costly) && c.hasClosed(silence && !unsent, err) {
 		watched.report(socket)
 		o.HungUp()
 	}
+}
+
+// hasGivenUp says whether the client has waited for a reply, and then closed. A busy node may look only
+// after that, when the close lies right behind the command.
+func hasGivenUp(raw syscall.RawConn) bool {
+	return raw != nil && waitBeforeClose(raw) > hangUpAfter+resetPoll
 }
 
 // readAhead is resp.Reader.ReadAhead, and says whether a silence came before its end.
@@ -140,9 +148,8 @@ func (c *Conn) readAhead() (silence bool, err error) {
 // hasClosed tells a close from a half-close, which TCP shows alike. The replies so far are sent, which
 // a closed socket answers with a reset. If there are none, an end after a silence counts as a
 // close, since a client that still reads usually ends right behind its last command.
-func (c *Conn) hasClosed(silence bool, readErr error) bool {
-	unsent := c.Writer.Sent() > c.counted.Load()
-	if readErr != nil && (readErr != io.EOF || silence && !unsent) {
+func (c *Conn) hasClosed(silentEnd bool, readErr error) bool {
+	if readErr != nil && (readErr != io.EOF || silentEnd) {
 		return true
 	}
 	return c.Flush() != nil || c.awaitReset(c.watch.stop)

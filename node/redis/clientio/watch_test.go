@@ -18,8 +18,8 @@ type observer struct {
 	hungUp     chan struct{}
 }
 
-func (o *observer) InputEnded() { o.once.Do(func() { close(o.inputEnded) }) }
-func (o *observer) HungUp()     { close(o.hungUp) }
+func (o *observer) InputEnded(bool) { o.once.Do(func() { close(o.inputEnded) }) }
+func (o *observer) HungUp()         { close(o.hungUp) }
 
 func newTestPool() *Pool {
 	counter := prometheus.NewCounter(prometheus.CounterOpts{})
@@ -66,7 +66,7 @@ func TestCommandsLearnOfEarlierCloses(t *testing.T) {
 	client, old := connect(t, p, 0)
 	_, next := connect(t, p, 0)
 	o := &observer{inputEnded: make(chan struct{})}
-	socket := p.watched.add(old.output.raw, o, false) // as if its goroutine got no processor
+	socket := p.watched.add(&watchedSocket{raw: old.output.raw, observer: o}) // as if its goroutine got no processor
 	defer p.watched.remove(socket)
 	client.Close()
 	if _, err := old.Next(nil); err == nil { // It returns once the close has arrived.

@@ -39,12 +39,13 @@ type watchedSocket struct {
 	raw    syscall.RawConn // nil for a connection without a descriptor
 	poller closePoller
 	ended  bool // an earlier watch has seen the end of its input
+	unsent bool // earlier replies are still to be sent
 
 	mu       sync.Mutex // is held while the Observer is called
 	observer Observer   // nil once it has been told, or the watch is over
 }
 
-func (w *watchedSockets) add(raw syscall.RawConn, o Observer, ended bool) *watchedSocket {
+func (w *watchedSockets) add(s *watchedSocket) *watchedSocket {
 	w.mu.Lock()
 	if len(w.byID) == 0 {
 		w.byID = map[int32]*watchedSocket{}
@@ -52,11 +53,12 @@ func (w *watchedSockets) add(raw syscall.RawConn, o Observer, ended bool) *watch
 		w.any.Store(true)
 	}
 	w.lastID++
-	s := &watchedSocket{id: w.lastID, raw: raw, poller: w.poller, ended: ended, observer: o}
+	s.id = w.lastID
+	s.poller = w.poller
 	w.byID[s.id] = s
 	w.mu.Unlock()
-	if raw != nil {
-		s.poller.add(raw, s.id)
+	if s.raw != nil {
+		s.poller.add(s.raw, s.id)
 	}
 	return s
 }
@@ -94,7 +96,7 @@ func (w *watchedSockets) report(s *watchedSocket) {
 	}
 	w.closing++
 	w.mu.Unlock()
-	s.observer.InputEnded()
+	s.observer.InputEnded(!s.unsent && hasGivenUp(s.raw))
 	s.observer = nil
 }
 

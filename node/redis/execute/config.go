@@ -88,6 +88,10 @@ type Backend interface {
 	Databases(ctx context.Context) (kv.DBSet, error)
 	Flush(ctx context.Context, db uint8, all bool) error
 
+	// JoinCrowd says whether a long batch must wait under overload before it is parsed. AwaitCrowd does that.
+	JoinCrowd() bool
+	AwaitCrowd(ctx context.Context)
+
 	// Abandon keeps the write of a client that has left from landing behind later writes.
 	Abandon(keys func() []kv.Key, flush bool) (ended func())
 }

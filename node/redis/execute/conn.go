@@ -88,6 +88,7 @@ func (c *conn) serve() (err error) {
 		}
 		c.outdated = c.config.Outdated != nil && c.config.Outdated(c.session.ctx, c.io.Established)
 		c.pushes.pause()
+		c.session.awaitCrowd(len(requests))
 		c.checkDeparture()
 		c.pipeline.run(requests)
 		c.pushes.endBatch()

@@ -1,6 +1,7 @@
 package execute
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -15,8 +16,9 @@ const dropAfter = 100 * time.Millisecond
 
 // hangUpWatch is the part of a session that follows its client during a call of the Backend.
 type hangUpWatch struct {
-	running  []item // what the call executes
-	flushing bool   // or it is a flush
+	running    []item // what the call executes
+	flushing   bool   // or it is a flush
+	leaveCrowd func() // or it is AwaitCrowd, which this ends
 
 	watcher  clientio.Watcher
 	watching bool
@@ -29,6 +31,21 @@ func (s *session) beginWatch(costly bool) {
 	s.open()
 	s.watcher = s.io.WatchHangUp(s, costly)
 	s.watching = true
+}
+
+// awaitCrowd precedes a batch of so many commands.
+func (s *session) awaitCrowd(commands int) {
+	const costlyToParse = 16
+	if commands < costlyToParse || !s.open().JoinCrowd() {
+		return
+	}
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	s.leaveCrowd = cancel
+	s.beginWatch(false)
+	s.backend.AwaitCrowd(ctx)
+	s.endWatch()
+	s.leaveCrowd = nil
 }
 
 // mayTakeLong says whether a command is too costly to go on for a client that has closed at once.
@@ -54,7 +71,13 @@ func (s *session) endWatch() {
 
 // InputEnded implements clientio.Observer. It holds back the node's later writes, even if the
 // client turns out to be still reading.
-func (s *session) InputEnded() {
+func (s *session) InputEnded(gaveUp bool) {
+	if gaveUp {
+		s.hangUp()
+	}
+	if s.leaveCrowd != nil { // Its keys must become known.
+		s.leaveCrowd()
+	}
 	if s.ended != nil {
 		return
 	}
@@ -91,6 +114,6 @@ func (s *session) dropSoon() {
 // abandonPop is told that the client of a blocking command has left. The Backend is open.
 func (s *session) abandonPop(pop item) {
 	s.running = []item{pop}
-	s.InputEnded()
+	s.InputEnded(false)
 	s.dropSoon()
 }

@@ -64,7 +64,7 @@ func (p *pipeline) take(choice plan.Choice, items []item) int {
 	} else {
 		ch := c.newChain(items...)
 		err := p.runTogether(choice, ch)
-		if isRefusal(err) {
+		if isRefusal(err) || err != nil && c.session.hungUp.Load() && kv.ErrorOf(err).Code.Retryable() { // Nobody would read that error.
 			return 0
 		}
 		ch.answer(err, start)

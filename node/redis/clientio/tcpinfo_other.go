@@ -9,3 +9,6 @@ import (
 
 // ageOf takes a socket to be as old as its acceptance.
 func ageOf(syscall.RawConn) time.Duration { return 0 }
+
+// waitBeforeClose does not know how long a client has waited.
+func waitBeforeClose(syscall.RawConn) time.Duration { return 0 }
