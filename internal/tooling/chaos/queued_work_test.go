@@ -3,15 +3,12 @@
 package chaos
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"fmt"
-	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +19,8 @@ import (
 const (
 	calmClients = 100
 	busyClients = 7000 // at most; the requests grow until so many suffice
+	// Each hang-up costs a new connection, which is as much as a small request. So such clients are fewer, and their requests larger.
+	impatientClients = 1500
 	// The requests of all clients wait in this host's sockets. With much more, Linux drops their packets (tcp_mem).
 	maxQueuedBytes = 1280 << 20
 	// newKey in a request stands for digits that differ each time it is sent.
@@ -30,11 +29,14 @@ const (
 
 // queuedWork is one kind of request.
 type queuedWork struct {
-	name    string
-	across  bool // its keys are in five groups, and not in one
-	gateway bool // its clients use a node without replicas
-	size    int  // its keys or KiB, at least
-	send    func(size int, key func() string) [][]string
+	name      string
+	across    bool          // its keys are in five groups, and not in one
+	gateway   bool          // its clients use a node without replicas
+	moves     bool          // its shards move to another group under the load
+	fourHosts bool          // they share the groups, and the clients use them all
+	timeout   time.Duration // after which its clients hang up and connect again, or 0
+	size      int           // its keys or KiB, at least
+	send      func(size int, key func() string) [][]string
 }
 
 func queuedWorks() (works []queuedWork) {
@@ -70,14 +72,34 @@ func queuedWorks() (works []queuedWork) {
 			works = append(works, kind.variant("gateway", kind.name == "MSET", true))
 		}
 	}
-	return works
+	moving := kinds[1].variant("move", false, false)
+	moving.moves = true
+	works = append(works, moving)
+
+	// These wait in the queue of their key, and not at a gate.
+	const count = "for i = 1, ARGV[1] * 1000 do end return redis.call('INCR', KEYS[1])"
+	hot := queuedWork{name: "hot key", size: 30, send: func(n int, _ func() string) [][]string {
+		return times(1, "EVAL", count, "1", "{0}hot", strconv.Itoa(n))
+	}}
+	var impatient []queuedWork
+	for _, w := range append(works, hot.variant("leader", false, false), hot.variant("gateway", false, true)) {
+		w.name = "hang-ups/" + w.name
+		w.timeout = 2 * time.Second
+		impatient = append(impatient, w)
+	}
+	return append(works, impatient...)
 }
 
 func (w queuedWork) variant(name string, across, gateway bool) queuedWork {
-	return queuedWork{name: w.name + "/" + name, across: across, gateway: gateway, size: w.size, send: w.send}
+	w.name += "/" + name
+	w.across = across
+	w.gateway = gateway
+	return w
 }
 
-func (w queuedWork) longValues() bool { return strings.HasPrefix(w.name, "SET/") }
+func (w queuedWork) longValues() bool {
+	return strings.HasPrefix(strings.TrimPrefix(w.name, "hang-ups/"), "SET/")
+}
 
 // TestQueuedWork gives a node with six groups as many clients as it serves in 4 s.
 // With -short it judges no ratio of speeds, which other work on the same cores would distort.
@@ -97,6 +119,9 @@ func TestQueuedWork(t *testing.T) {
 			if r.after.done == 0 || r.after.done < r.after.answered {
 				t.Errorf("after the load, %d of %d requests succeed", r.after.done, r.after.answered)
 			}
+			if r.busy.hangUps > r.busy.done/2 && !strings.HasPrefix(w.name, "hang-ups/hot key") && !strings.Contains(r.warnings, "given up waiting") {
+				t.Errorf("status warns of %q", r.warnings)
+			}
 			if !testing.Short() {
 				r.checkRates(t)
 			}
@@ -115,12 +140,16 @@ func (r queuedWorkResult) checkRates(t *testing.T) {
 
 // BenchmarkQueuedWork reports how much of the calm rate is left with 8 s of work queued.
 func BenchmarkQueuedWork(b *testing.B) {
-	for _, w := range queuedWorks() {
+	works := queuedWorks()
+	spread := works[slices.IndexFunc(works, func(w queuedWork) bool { return w.name == "MSET/five groups" })]
+	spread.name = "MSET/four hosts"
+	spread.fourHosts = true
+	for _, w := range append(works, spread) {
 		b.Run(w.name, func(b *testing.B) {
 			r := w.measure(b, 8*time.Second)
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(r.busy.rate/r.calmRate(), "rate/calm")
-			b.ReportMetric(float64(r.onset.timeouts+r.busy.timeouts), "timeouts")
+			b.ReportMetric(1000*float64(r.onset.timeouts+r.busy.timeouts)/float64(r.onset.answered+r.busy.answered), "timeouts/1000")
 		})
 	}
 }
@@ -128,22 +157,24 @@ func BenchmarkQueuedWork(b *testing.B) {
 // period is what a crowd has achieved in some time.
 type period struct {
 	answered, done, timeouts int64
+	hangUps                  int64
 	rate, perCPUSecond       float64 // of the requests that were done
 }
 
 func (p period) String() string {
-	return fmt.Sprintf("%.0f/s, %.0f/CPU-s, %d refused, %d -TIMEOUT", p.rate, p.perCPUSecond, p.answered-p.done-p.timeouts, p.timeouts)
+	return fmt.Sprintf("%.0f/s, %.0f/CPU-s, %d refused, %d -TIMEOUT, %d hang-ups", p.rate, p.perCPUSecond, p.answered-p.done-p.timeouts, p.timeouts, p.hangUps)
 }
 
 type queuedWorkResult struct {
 	calm, onset, busy, bystander, after, later period
+	warnings                                   string // of status, after the load
 }
 
 // calmRate is the mean of those before and after the load, since the store slows as it gains millions of keys.
 func (r queuedWorkResult) calmRate() float64 { return (r.calm.rate + r.later.rate) / 2 }
 
 func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkResult) {
-	n, tags := w.startSixGroups(t)
+	nodes, tags := w.startSixGroups(t)
 	loaded := tags[1]
 	if w.across {
 		loaded = nil
@@ -160,12 +191,15 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 			return fmt.Sprintf("%s%s:%d", loaded[i%len(loaded)], newKey, i-client)
 		})
 	}
-	load := &crowd{t: t, node: n, awaitsReplies: w.longValues()}
+	load := &crowd{t: t, nodes: nodes, awaitsReplies: w.longValues(), timeout: w.timeout}
 	for {
 		hangUp := load.join(calmClients, request)
 		load.watch(time.Second)
 		r.calm = load.watch(3 * time.Second)
 		excess := r.calm.rate * queued.Seconds() / busyClients
+		if w.timeout > 0 {
+			excess = r.calm.rate * queued.Seconds() / impatientClients
+		}
 		if excess <= 1 {
 			defer hangUp()
 			break
@@ -174,17 +208,25 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 		w.size = int(float64(w.size)*excess*1.2) + 1
 	}
 
-	other := &crowd{t: t, node: n}
+	other := &crowd{t: t, nodes: nodes}
 	defer other.join(1, func(int) [][]string { return [][]string{{"SET", tags[6][0], "value"}, {"GET", tags[6][0]}} })()
 	clients := min(int(r.calm.rate*queued.Seconds()), maxQueuedBytes/len(newTemplate(request(0)).text))
 	hangUp := load.join(clients-calmClients, request)
 	var watching sync.WaitGroup
 	watching.Go(func() { r.bystander = other.watch(4 * queued) })
 	r.onset = load.watch(queued)
+	if w.moves {
+		watching.Go(func() { moveShards(t, nodes[0], loaded, 2) })
+	}
 	r.busy = load.watch(3 * queued)
 	watching.Wait()
 
 	hangUp()
+	status, err := nodes[0].Status(t.Context())
+	if err != nil {
+		t.Error(err)
+	}
+	r.warnings = strings.Join(status.Warnings, "\n")
 	load.watch(2 * time.Second)
 	r.after = load.watch(5 * time.Second)
 	r.later = load.watch(5 * time.Second)
@@ -193,9 +235,21 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 	return r
 }
 
-// startSixGroups returns the node for clients, and hash tags of the shards of each group.
-func (w queuedWork) startSixGroups(t testing.TB) (*harness.Node, map[int][]string) {
-	const shards = 96
+const queuedShards = 96
+
+// moveShards moves the shards of the first few tags.
+func moveShards(t testing.TB, n *harness.Node, tags []string, to int) {
+	for _, tag := range tags[:4] {
+		id := strconv.Itoa(int(shard.Of([]byte(tag), queuedShards)))
+		if _, stderr, status := n.CLI(time.Minute, "group", "move", id, strconv.Itoa(to), "--wait"); status != 0 {
+			t.Errorf("the move of shard %s: %s", id, stderr)
+		}
+	}
+}
+
+// startSixGroups returns the nodes for clients, and hash tags of the shards of each group.
+func (w queuedWork) startSixGroups(t testing.TB) ([]*harness.Node, map[int][]string) {
+	const shards = queuedShards
 	settings := harness.Settings{Name: "queued", Shards: shards, CtrlerReplicas: 1, GroupReplicas: 1}
 	specs := []harness.Spec{{Name: "a", Ctrler: true, Groups: []int{1, 2, 3, 4, 5, 6}}}
 	if w.longValues() {
@@ -203,6 +257,13 @@ func (w queuedWork) startSixGroups(t testing.TB) (*harness.Node, map[int][]strin
 	}
 	if w.gateway {
 		specs = append(specs, harness.Spec{Name: "b"})
+	}
+	if w.fourHosts {
+		settings.GroupReplicas = 3
+		specs = []harness.Spec{
+			{Name: "a", Ctrler: true, Groups: []int{1, 2, 3, 5, 6}}, {Name: "b", Groups: []int{1, 2, 4, 5, 6}},
+			{Name: "c", Groups: []int{1, 3, 4, 5}}, {Name: "d", Groups: []int{2, 3, 4, 6}},
+		}
 	}
 	c, err := harness.New(t.TempDir(), settings, specs...)
 	if err != nil {
@@ -232,122 +293,8 @@ func (w queuedWork) startSixGroups(t testing.TB) (*harness.Node, map[int][]strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	return n, tags
-}
-
-// crowd is clients that each send a request as soon as the last is answered, even with a refusal.
-type crowd struct {
-	t    testing.TB
-	node *harness.Node
-	sent atomic.Int64
-	// awaitsReplies is for requests that queue in the sockets. A close is behind them there, and so cancels none.
-	awaitsReplies bool
-
-	mu    sync.Mutex
-	total period
-}
-
-// join adds clients, which all begin at once. They hang up when the result is called.
-func (c *crowd) join(clients int, commands func(client int) [][]string) (hangUp func()) {
-	requests := make([]template, calmClients)
-	var conns []net.Conn
-	var running sync.WaitGroup
-	var leaving atomic.Bool
-	begin := make(chan struct{})
-	defer close(begin)
-	for client := range clients {
-		conn, err := harness.Dial(c.node.Client, formBound)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		conns = append(conns, conn)
-		if client < len(requests) {
-			requests[client] = newTemplate(commands(client))
-		}
-		running.Go(func() { c.repeat(conn, requests[client%len(requests)], begin, &leaving) })
+	if w.fourHosts {
+		return c.Nodes, tags
 	}
-	return func() {
-		leaving.Store(true)
-		if c.awaitsReplies {
-			running.Wait()
-		}
-		for _, conn := range conns {
-			conn.Close()
-		}
-		running.Wait()
-	}
-}
-
-// template is a request, and where newKey stands in it.
-type template struct {
-	text    []byte
-	keysAt  []int
-	replies int
-}
-
-func newTemplate(commands [][]string) template {
-	t := template{text: []byte(strings.Join(encodeRequest(commands).pieces, "")), replies: len(commands)}
-	for rest := t.text; bytes.Contains(rest, []byte(newKey)); {
-		_, rest, _ = bytes.Cut(rest, []byte(newKey))
-		t.keysAt = append(t.keysAt, len(t.text)-len(rest)-len(newKey))
-	}
-	return t
-}
-
-func (c *crowd) repeat(conn net.Conn, r template, begin <-chan struct{}, leaving *atomic.Bool) {
-	text := r.text
-	if len(r.keysAt) > 0 {
-		text = bytes.Clone(text)
-	}
-	replies := bufio.NewReader(conn)
-	<-begin
-	for !leaving.Load() {
-		digits := strconv.FormatInt(1e11+c.sent.Add(1), 10)
-		for _, at := range r.keysAt {
-			copy(text[at:], digits)
-		}
-		if _, err := conn.Write(text); err != nil {
-			return
-		}
-		failed, inDoubt := false, false
-		for range r.replies {
-			refusal, err := skipReply(replies)
-			if err != nil {
-				return
-			}
-			failed = failed || refusal != ""
-			inDoubt = inDoubt || strings.HasPrefix(refusal, "-TIMEOUT")
-		}
-		c.count(failed, inDoubt)
-	}
-}
-
-func (c *crowd) count(failed, inDoubt bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.total.answered++
-	if !failed {
-		c.total.done++
-	}
-	if inDoubt {
-		c.total.timeouts++
-	}
-}
-
-func (c *crowd) counts() period {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.total
-}
-
-func (c *crowd) watch(length time.Duration) period {
-	before, cpu, start := c.counts(), harness.CPUSeconds(c.node.Pid()), time.Now()
-	<-time.After(length)
-	p := c.counts()
-	p.answered -= before.answered
-	p.done -= before.done
-	p.timeouts -= before.timeouts
-	p.rate = float64(p.done) / time.Since(start).Seconds()
-	p.perCPUSecond = float64(p.done) / (harness.CPUSeconds(c.node.Pid()) - cpu)
-	return p
+	return []*harness.Node{n}, tags
 }
