@@ -6,7 +6,7 @@
 //
 //	publish      the applied state that readers see, and the wake-ups at its changes
 //	proposal     the queue of batches and the entries made of them
-//	admission    what may be proposed on a short disk; reserve and backlog hold writes back too
+//	precheck     what may be proposed on a short disk; reserve and backlog hold writes back too
 //	stamp        the leader's clock, which vitals compares with the voters'
 //	expiry       when Ticks are proposed
 //	members      changes of the voters

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/group/admission"
+	"shardkv/group/precheck"
 	"shardkv/group/consistency"
 	"shardkv/group/eviction"
 	"shardkv/group/leader"
@@ -130,8 +130,8 @@ type Group struct {
 	replica   *consensus.Replica
 	clock     leader.Clock
 	polls     leader.Polls
-	disks     admission.Disks
-	large     admission.Gate
+	disks     precheck.Disks
+	large     precheck.Gate
 	proposer  *proposal.Proposer
 	evictor   *eviction.Evictor
 	hasher    consistency.Hasher
@@ -141,9 +141,9 @@ type Group struct {
 	latencies stats.Latencies
 	voters    leader.Monitor
 	sweeper   sweep.Sweeper
-	backlogs  admission.Throttle
-	reserved  admission.Reservations
-	committed admission.Committed
+	backlogs  precheck.Throttle
+	reserved  reservations
+	committed precheck.Committed
 	expected  sync.Map // barrier id -> func(*PinnedView); see PinAtBarrier
 
 	largeReadAt atomic.Pointer[time.Time] // when a wide batch last read too much

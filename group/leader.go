@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"shardkv/group/admission"
+	"shardkv/group/precheck"
 	"shardkv/group/leader"
 )
 
@@ -35,9 +35,9 @@ type Vitals struct {
 func (g *Group) monitor() leader.Monitor {
 	return leader.Monitor{
 		Self: g.cfg.ServerID, Replica: g.replica, Clock: &g.clock, Disks: &g.disks, Log: g.cfg.Log.With("group", g.GID()),
-		Ask: func(ctx context.Context, server string) (int64, admission.Disk, error) {
+		Ask: func(ctx context.Context, server string) (int64, precheck.Disk, error) {
 			v, err := g.cfg.Peers.Vitals(ctx, server)
-			return v.Wall, admission.Disk(v.Disk), err
+			return v.Wall, precheck.Disk(v.Disk), err
 		},
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"log/slog"
 
-	"shardkv/group/admission"
+	"shardkv/group/precheck"
 	"shardkv/group/consistency"
 	"shardkv/group/eviction"
 	"shardkv/group/machine"
@@ -20,7 +20,7 @@ func newGroup(c Config) *Group {
 	g.proposer = proposal.New(cmp.Or(c.QueueBytes, DefaultQueueBytes), c.Shared.Queues, g.logBatches)
 	g.cfg.Log = slog.New(quietHandler{cmp.Or(c.Log, slog.New(slog.DiscardHandler)).Handler(), g})
 	g.clock.Wall, g.clock.Host = c.Wall, c.HostClock
-	g.disks = admission.Disks{Self: c.ServerID, Own: func() admission.Disk { return admission.Disk(c.Disk()) }, Name: g.nameOf}
+	g.disks = precheck.Disks{Self: c.ServerID, Own: func() precheck.Disk { return precheck.Disk(c.Disk()) }, Name: g.nameOf}
 	g.published.Signal = c.Signal
 	g.counts.Source = source{g}
 	g.evictor = eviction.New(source{g}, &g.published)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"shardkv/group/admission"
+	"shardkv/group/precheck"
 	"shardkv/group/machine"
 	"shardkv/group/proposal"
 	"shardkv/internal/base/wake"
@@ -91,12 +91,12 @@ func (g *Group) checkAndSubmit(ctx context.Context, batches []machine.EncodedBat
 	view := g.published.Load().View
 	var replies []machine.BatchReply // nil unless one is refused
 	for i, b := range batches {
-		code := g.admission(view, b)
+		code := g.precheck(view, b)
 		tooLarge := code == machine.OK && (g.readsTooMuch(b) || g.getsSeparate(b))
 		if tooLarge {
 			code = machine.Locked
 		}
-		if code == machine.OK && admission.IsLarge(b) {
+		if code == machine.OK && precheck.IsLarge(b) {
 			if code = g.large.Enter(b); code == machine.OK {
 				defer g.large.Leave(time.Now())
 			}
@@ -138,9 +138,9 @@ func (g *Group) checkAndSubmit(ctx context.Context, batches []machine.EncodedBat
 	return replies, nil
 }
 
-// admission says why a batch must not be proposed now, or OK. A throttled batch is
+// precheck says why a batch must not be proposed now, or OK. A throttled batch is
 // refused rather than delayed, since it shares its message with other shards.
-func (g *Group) admission(view *machine.View, b machine.EncodedBatch) machine.Code {
+func (g *Group) precheck(view *machine.View, b machine.EncodedBatch) machine.Code {
 	switch code := view.Accepts(b.Shard); {
 	case code != machine.OK:
 		return code
@@ -181,7 +181,7 @@ func (g *Group) logBatches(batches []machine.EncodedBatch) ([]machine.BatchReply
 	if err := g.awaitClock(context.Background()); err != nil {
 		return nil, err
 	}
-	refused := admission.RefuseExpiries(g.clocks(), raw)
+	refused := precheck.RefuseExpiries(g.clocks(), raw)
 	res, err := g.entry(g.ctx, func(stamp int64) []byte { return machine.EncodeBatches(stamp, raw) })
 	switch {
 	case err != nil:

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"shardkv/group/admission"
+	"shardkv/group/precheck"
 	"shardkv/group/machine"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -47,7 +47,7 @@ func (g *Group) DiskHangs() { g.disks.Alarm.Wake() }
 
 // executeShort is Execute while space is short.
 func (g *Group) executeShort(ctx context.Context, batches []machine.Batch, why string, all bool) ([]machine.BatchReply, error) {
-	replies, refused, err := admission.Refuse(g.published.Load().View, batches, why, all, g.isRepeated, func(pass []machine.Batch) ([]machine.BatchReply, error) {
+	replies, refused, err := precheck.Refuse(g.published.Load().View, batches, why, all, g.isRepeated, func(pass []machine.Batch) ([]machine.BatchReply, error) {
 		return g.execute(ctx, pass)
 	})
 	if err == nil && g.cfg.Refused != nil {

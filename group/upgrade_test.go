@@ -38,7 +38,7 @@ func TestLogBelowTheFloor(t *testing.T) {
 	if _, err := g.Read(t.Context(), get); !errors.Is(err, consensus.ErrNotLeader) {
 		t.Errorf("a read below the floor: %v", err)
 	}
-	if code := g.admission(view, machine.EncodedBatch{Shard: s, Version: version.Floor}); code != machine.Unsupported {
+	if code := g.precheck(view, machine.EncodedBatch{Shard: s, Version: version.Floor}); code != machine.Unsupported {
 		t.Errorf("a batch of a higher version than the log: %v", code)
 	}
 

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"shardkv/group/admission"
+	"shardkv/group/precheck"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"
 	"shardkv/internal/shard"
@@ -25,9 +25,9 @@ type Monitor struct {
 	Self    string // this replica's server id
 	Replica *consensus.Replica
 	Clock   *Clock
-	Disks   *admission.Disks
+	Disks   *precheck.Disks
 	// Ask asks a voter for its wall clock, in ms since the Unix epoch, and its disk.
-	Ask func(ctx context.Context, server string) (wall int64, disk admission.Disk, err error)
+	Ask func(ctx context.Context, server string) (wall int64, disk precheck.Disk, err error)
 	Log *slog.Logger
 }
 
@@ -44,7 +44,7 @@ func (m *Monitor) Exchange(ctx context.Context, term uint64) {
 		first := !m.Clock.Compared(term)
 		heard, voters := m.ask(ctx, first)
 		var others []int64
-		disks := map[string]admission.Disk{}
+		disks := map[string]precheck.Disk{}
 		for _, a := range heard {
 			others = append(others, a.Wall+time.Since(a.at).Milliseconds())
 			disks[a.server] = a.Disk
@@ -89,7 +89,7 @@ func (m *Monitor) handOver(ctx context.Context, skew int64) {
 // answer is what one voter said.
 type answer struct {
 	Wall   int64
-	Disk   admission.Disk
+	Disk   precheck.Disk
 	server string
 	at     time.Time // halfway between question and answer
 	err    error

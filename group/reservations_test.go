@@ -1,4 +1,4 @@
-package admission
+package group
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 	"shardkv/internal/txn"
 )
 
-func load(num uint64, queue bool, keys ...kv.Key) *txn.Query {
+func loadQuery(num uint64, queue bool, keys ...kv.Key) *txn.Query {
 	q := &txn.Query{Owner: txn.Owner{Num: num}, Exclusive: true, Lease: 1000, Queue: queue}
 	for _, key := range keys {
 		q.Ops = append(q.Ops, txn.Op{Key: key})
@@ -20,9 +20,9 @@ func load(num uint64, queue bool, keys ...kv.Key) *txn.Query {
 
 func TestRenewedLeaseLastsUntilItsHolderStalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var table Reservations
+		var table reservations
 		key := kv.Key{Name: "a"}
-		holder, waiter := load(1, true, key), load(2, true, key)
+		holder, waiter := loadQuery(1, true, key), loadQuery(2, true, key)
 		table.Acquire(t.Context(), holder)
 		mark := 0
 		for range 20 {
@@ -43,9 +43,9 @@ func TestRenewedLeaseLastsUntilItsHolderStalls(t *testing.T) {
 }
 
 func TestOlderPriorityPreempts(t *testing.T) {
-	var table Reservations
+	var table reservations
 	a, b := kv.Key{Name: "a"}, kv.Key{Name: "b"}
-	short, younger, older := load(1, false, a, b), load(2, false, a), load(3, false, a)
+	short, younger, older := loadQuery(1, false, a, b), loadQuery(2, false, a), loadQuery(3, false, a)
 	younger.Priority, older.Priority = 20, 10
 	for _, q := range []*txn.Query{short, younger, older} {
 		if got := table.Acquire(t.Context(), q).Verdict; got != txn.OK {
@@ -61,13 +61,13 @@ func TestOlderPriorityPreempts(t *testing.T) {
 	}
 }
 
-func TestTurns(t *testing.T) {
+func TestReservationsGoInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var table Reservations
+		var table reservations
 		a, b, granted := kv.Key{Name: "a"}, kv.Key{Name: "b"}, make(chan uint64, 9)
 		ask := func(ctx context.Context, num uint64, keys ...kv.Key) {
 			go func() {
-				if table.Acquire(ctx, load(num, true, keys...)).Verdict == txn.OK {
+				if table.Acquire(ctx, loadQuery(num, true, keys...)).Verdict == txn.OK {
 					granted <- num
 				}
 			}()
@@ -86,7 +86,7 @@ func TestTurns(t *testing.T) {
 		ask(impatient, 3, b)
 		ask(t.Context(), 4, b) // nobody holds b, but 2 came first
 		want(1, 0)
-		if table.Acquire(t.Context(), load(5, false, b)).Verdict != txn.Busy || table.Taken(a, txn.Owner{Num: 1}) || !table.Taken(a, txn.Owner{}) {
+		if table.Acquire(t.Context(), loadQuery(5, false, b)).Verdict != txn.Busy || table.Taken(a, txn.Owner{Num: 1}) || !table.Taken(a, txn.Owner{}) {
 			t.Error("the keys are not reserved for their first askers")
 		}
 		giveUp()

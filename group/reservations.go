@@ -1,4 +1,4 @@
-package admission
+package group
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"shardkv/internal/txn"
 )
 
-// Reservations gives a txn.Reservations its lock, its clock and its timers. The zero value is empty.
-type Reservations struct {
+// reservations gives a txn.Reservations its lock, its clock and its timers. The zero value is empty.
+type reservations struct {
 	mu    sync.Mutex
 	table txn.Reservations
 	start time.Time    // of the table's clock
@@ -19,7 +19,7 @@ type Reservations struct {
 }
 
 // lock returns the table's time. unlock must follow.
-func (t *Reservations) lock() (now int64) {
+func (t *reservations) lock() (now int64) {
 	t.mu.Lock()
 	if t.start.IsZero() {
 		t.start = time.Now()
@@ -27,51 +27,51 @@ func (t *Reservations) lock() (now int64) {
 	return time.Since(t.start).Milliseconds()
 }
 
-func (t *Reservations) unlock() {
+func (t *reservations) unlock() {
 	t.size.Store(int64(t.table.Len()))
 	t.mu.Unlock()
 }
 
 // Empty says whether nothing is reserved. It takes no lock.
-func (t *Reservations) Empty() bool { return t.size.Load() == 0 }
+func (t *reservations) Empty() bool { return t.size.Load() == 0 }
 
 // Taken is txn.Reservations.Taken.
-func (t *Reservations) Taken(key kv.Key, owner txn.Owner) bool {
+func (t *reservations) Taken(key kv.Key, owner txn.Owner) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.table.Taken(key, owner)
 }
 
 // Refuses is txn.Reservations.Refuses.
-func (t *Reservations) Refuses(s *txn.Step) bool {
+func (t *reservations) Refuses(s *txn.Step) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.table.Refuses(s)
 }
 
 // Matching is txn.Reservations.Matching.
-func (t *Reservations) Matching(q *txn.Query) []txn.Op {
+func (t *reservations) Matching(q *txn.Query) []txn.Op {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.table.Matching(q)
 }
 
 // Draining is txn.Reservations.Draining.
-func (t *Reservations) Draining() bool {
+func (t *reservations) Draining() bool {
 	now := t.lock()
 	defer t.unlock()
 	return t.table.Draining(now)
 }
 
 // List is txn.Reservations.List.
-func (t *Reservations) List() txn.Reserved {
+func (t *reservations) List() txn.Reserved {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.table.List()
 }
 
 // Obstacle is txn.Reservations.Obstacle for a Load that has just come.
-func (t *Reservations) Obstacle(q *txn.Query) txn.Answer {
+func (t *reservations) Obstacle(q *txn.Query) txn.Answer {
 	if t.Empty() {
 		return txn.Answer{}
 	}
@@ -82,13 +82,13 @@ func (t *Reservations) Obstacle(q *txn.Query) txn.Answer {
 
 // Acquire reserves the keys of a Load, and then answers OK. If the Load may not queue, or ctx ends
 // first, it releases all that the owner holds and says what was in the way.
-func (t *Reservations) Acquire(ctx context.Context, q *txn.Query) txn.Answer {
+func (t *reservations) Acquire(ctx context.Context, q *txn.Query) txn.Answer {
 	granted := make(chan bool, 1)
 	now := t.lock()
 	t.table.Request(q, now, func(ok bool) { granted <- ok })
 	t.unlock()
 	if q.Queue || len(granted) > 0 {
-		if await(ctx, granted) {
+		if awaitGrant(ctx, granted) {
 			t.expireAfter(q.Owner, int64(q.Lease))
 			return txn.Answer{}
 		}
@@ -101,7 +101,7 @@ func (t *Reservations) Acquire(ctx context.Context, q *txn.Query) txn.Answer {
 	return refusal
 }
 
-func await(ctx context.Context, granted <-chan bool) bool {
+func awaitGrant(ctx context.Context, granted <-chan bool) bool {
 	select {
 	case ok := <-granted:
 		return ok
@@ -110,7 +110,7 @@ func await(ctx context.Context, granted <-chan bool) bool {
 	}
 }
 
-func (t *Reservations) expireAfter(owner txn.Owner, ms int64) {
+func (t *reservations) expireAfter(owner txn.Owner, ms int64) {
 	time.AfterFunc(time.Duration(ms)*time.Millisecond, func() {
 		now := t.lock()
 		defer t.unlock()
@@ -121,14 +121,14 @@ func (t *Reservations) expireAfter(owner txn.Owner, ms int64) {
 }
 
 // Renew is txn.Reservations.Renew.
-func (t *Reservations) Renew(q *txn.Query) txn.Verdict {
+func (t *reservations) Renew(q *txn.Query) txn.Verdict {
 	now := t.lock()
 	defer t.unlock()
 	return t.table.Renew(q, now)
 }
 
 // Release ends the reservations of an owner.
-func (t *Reservations) Release(owner txn.Owner) {
+func (t *reservations) Release(owner txn.Owner) {
 	now := t.lock()
 	defer t.unlock()
 	t.table.Release(owner, now)
