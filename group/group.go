@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"shardkv/group/precheck"
 	"shardkv/group/consistency"
 	"shardkv/group/eviction"
 	"shardkv/group/leader"
 	"shardkv/group/machine"
+	"shardkv/group/precheck"
 	"shardkv/group/proposal"
 	"shardkv/group/publish"
 	"shardkv/group/stats"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"shardkv/group/precheck"
 	"shardkv/group/leader"
+	"shardkv/group/precheck"
 )
 
 // lead runs the leader's loops for a term; the function it returns ends them

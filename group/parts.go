@@ -5,10 +5,10 @@ import (
 	"context"
 	"log/slog"
 
-	"shardkv/group/precheck"
 	"shardkv/group/consistency"
 	"shardkv/group/eviction"
 	"shardkv/group/machine"
+	"shardkv/group/precheck"
 	"shardkv/group/proposal"
 	"shardkv/group/sweep"
 	"shardkv/store"

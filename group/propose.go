@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"shardkv/group/precheck"
 	"shardkv/group/machine"
+	"shardkv/group/precheck"
 	"shardkv/group/proposal"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/consensus"

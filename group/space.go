@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"shardkv/group/precheck"
 	"shardkv/group/machine"
+	"shardkv/group/precheck"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"

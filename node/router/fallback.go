@@ -11,16 +11,16 @@ import (
 // This file decides which way a command of a round takes, and how much time it gets. Its functions are pure.
 // fallback_run.go acts on them, and DESIGN.md gives the reasons.
 
-// way is how a command is executed.
-type way uint8
+// fallback is how a command of a round is executed.
+type fallback uint8
 
 const (
-	answer        way = iota // not again: the last outcome is its reply
-	inBatch                  // on a lane, with other commands
-	alone                    // on a lane, after a pause, as a Large command that may exceed its entry's budget
-	inTransaction            // by the coordinator, which queues for locks and has wider limits
-	inPages                  // from a view that the leader pins
-	inPieces                 // as several commands with some of its keys each; not atomically
+	answer        fallback = iota // not again: the last outcome is its reply
+	inBatch                       // on a lane, with other commands
+	alone                         // on a lane, after a pause, as a Large command that may exceed its entry's budget
+	inTransaction                 // by the coordinator, which queues for locks and has wider limits
+	inPages                       // from a view that the leader pins
+	inPieces                      // as several commands with some of its keys each; not atomically
 )
 
 // obstacle is why a command did not get its reply from its first batch.
@@ -55,7 +55,7 @@ const (
 
 // try is one execution of a command.
 type try struct {
-	way    way
+	way    fallback
 	why    obstacle
 	timing timing
 }
@@ -73,7 +73,7 @@ type subject struct {
 	cmd        kv.Command
 	takesPages bool // its client can be sent a reply in pages
 	costly     bool // an earlier command with the same op and keys did not fit a transaction
-	mayResend  bool // its key may be free by now; see fallback.mayResend
+	mayResend  bool // its key may be free by now; see settlement.mayResend
 }
 
 // A transaction reads a collection several times slower than an entry does, but only once.
@@ -93,7 +93,7 @@ func nextTry(s subject, last try, out outcome) try {
 		return try{inTransaction, overLimit, restart}
 	case !lanes.HandedBack(out.reply):
 		return afterReply(s, last, out.reply)
-	case last.way == alone && last.why == overBudget: // the leader has no turn for it yet
+	case last.way == alone && last.why == overBudget: // the leader runs another such command
 		return try{alone, overBudget, waiting}
 	case last.way == alone:
 		return try{alone, locked, sameTime}
@@ -180,7 +180,7 @@ func exceedsTransaction(err error) bool {
 
 // unbatchedWay is the only way of a command that fits no batch: its keys lie in several shards, or
 // it is too large for a log entry. With answer it returns the text of the refusal.
-func unbatchedWay(cmd kv.Command, oneShard, redirect bool) (way, string) {
+func unbatchedWay(cmd kv.Command, oneShard, redirect bool) (fallback, string) {
 	oversized := cmd.Oversized()
 	switch {
 	case oversized != "" && keyBytes(cmd) > txn.MaxKeyBytes: // before they are copied

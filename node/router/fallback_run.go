@@ -25,8 +25,8 @@ const (
 // a busy key for a long scan would hold up its other writers longer than a log entry does.
 const errContended txn.Refusal = "TRYAGAIN the key changed during a large command"
 
-// fallback takes the commands of a round along the ways that fallback.go chooses.
-type fallback struct {
+// settlement takes the commands of a round along the ways that fallback.go chooses.
+type settlement struct {
 	c       *Conn
 	opt     lanes.Options
 	from    int // see Conn.round
@@ -42,7 +42,7 @@ type fallback struct {
 
 // fallBack gives each command of a round its final reply, in order.
 func (c *Conn) fallBack(from int, cmds []kv.Command, shards []shard.ID, replies []kv.Reply, opt lanes.Options) {
-	f := fallback{c: c, opt: opt, from: from, cmds: cmds, shards: shards, replies: replies, perTransaction: segment.MaxBatchCommands}
+	f := settlement{c: c, opt: opt, from: from, cmds: cmds, shards: shards, replies: replies, perTransaction: segment.MaxBatchCommands}
 	for i := range cmds {
 		if replies[i].Kind != kv.Error {
 			continue
@@ -60,7 +60,7 @@ func (c *Conn) fallBack(from int, cmds []kv.Command, shards []shard.ID, replies 
 
 // settle tries a command until it has a reply or its time is up. The later ones of its shard go
 // with it where they can.
-func (f *fallback) settle(i int) {
+func (f *settlement) settle(i int) {
 	s, began := f.subject(i), time.Now()
 	last, out := try{way: inBatch}, outcome{reply: f.replies[i]}
 	f.pause = delivery.FirstPause
@@ -77,7 +77,7 @@ func (f *fallback) settle(i int) {
 	}
 }
 
-func (f *fallback) subject(i int) subject {
+func (f *settlement) subject(i int) subject {
 	c, cmd := f.c, f.cmds[i]
 	takesPages := c.r.cfg.Pages != nil && paging.From(c.deadline.Caller()) != nil
 	return subject{cmd: cmd, takesPages: takesPages, costly: alike(cmd, f.costly), mayResend: f.mayResend(i)}
@@ -85,7 +85,7 @@ func (f *fallback) subject(i int) subject {
 
 // mayResend says whether a command's refusal is older than a transaction, so that its key may be free.
 // Those that wait with it must be small writes, which need one batch and no new admission.
-func (f *fallback) mayResend(i int) bool {
+func (f *settlement) mayResend(i int) bool {
 	if !f.transacted || f.replies[i].Code() != kv.Locked {
 		return false
 	}
@@ -119,7 +119,7 @@ func (t timing) apply(d *deadline.Deadline, began time.Time) {
 }
 
 // noteFailure answers all commands of a failed transaction, or keeps later ones from failing alike.
-func (f *fallback) noteFailure(i int, out outcome, next try) {
+func (f *settlement) noteFailure(i int, out outcome, next try) {
 	switch {
 	case !next.why.handedBack():
 		at, _ := f.unanswered(i)
@@ -134,7 +134,7 @@ func (f *fallback) noteFailure(i int, out outcome, next try) {
 }
 
 // unanswered returns a command and the later ones of its shard that were handed back and may still run, with their indexes.
-func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
+func (f *settlement) unanswered(i int) (at []int, cmds []kv.Command) {
 	for j := i; j < len(f.cmds) && len(at) < segment.MaxBatchCommands; j++ {
 		if f.shards[j] == f.shards[i] && lanes.HandedBack(f.replies[j]) && (j == i || f.c.Refusal(f.cmds[j], f.opt.Ordered) == nil) {
 			at = append(at, j)
@@ -145,7 +145,7 @@ func (f *fallback) unanswered(i int) (at []int, cmds []kv.Command) {
 }
 
 // run makes one try, and stores the replies that it yields.
-func (f *fallback) run(i int, s subject, a try) outcome {
+func (f *settlement) run(i int, s subject, a try) outcome {
 	if (a.way == inTransaction || a.why == locked) && f.from != ofPieces {
 		f.c.writeEarlier(f.from + i)
 	}
@@ -183,7 +183,7 @@ func (f *fallback) run(i int, s subject, a try) outcome {
 	return out
 }
 
-func (f *fallback) readAgain(i int, w way) kv.Reply {
+func (f *settlement) readAgain(i int, w fallback) kv.Reply {
 	c, cmd := f.c, f.cmds[i]
 	if w == inPages {
 		return c.readInPages(group.Read{Shard: f.shards[i], Command: cmd}, c.replies[:f.from+i])
@@ -191,14 +191,14 @@ func (f *fallback) readAgain(i int, w way) kv.Reply {
 	return c.atomically(cmd)
 }
 
-func (f *fallback) send(cmds []kv.Command, id shard.ID) []kv.Reply {
+func (f *settlement) send(cmds []kv.Command, id shard.ID) []kv.Reply {
 	replies := make([]kv.Reply, len(cmds))
 	f.c.send(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), replies, lanes.Options{})
 	return replies
 }
 
 // sendAlone stores only a final reply, so that a command whose time runs out names its first obstacle.
-func (f *fallback) sendAlone(i int, s subject) kv.Reply {
+func (f *settlement) sendAlone(i int, s subject) kv.Reply {
 	f.c.deadline.Sleep(f.pause)
 	f.pause = min(2*f.pause, longestRetryPause)
 	cmd := s.cmd
@@ -211,7 +211,7 @@ func (f *fallback) sendAlone(i int, s subject) kv.Reply {
 }
 
 // transact gives the first n commands to a transaction, which answers at least one or fails.
-func (f *fallback) transact(cmds []kv.Command, why obstacle) (replies []kv.Reply, n int, err error) {
+func (f *settlement) transact(cmds []kv.Command, why obstacle) (replies []kv.Reply, n int, err error) {
 	n = min(len(cmds), f.perTransaction)
 	if why == overLimit {
 		n = 1

@@ -17,5 +17,5 @@ const (
 	// MaxMerged bounds the values of an MGET over several shards, in bytes.
 	MaxMerged = 64 << 20
 
-	mgetTurn = 128 // keys of such an MGET that are read together: twice MaxMerged at most
+	mgetSlice = 128 // keys of such an MGET that are read together: twice MaxMerged at most
 )

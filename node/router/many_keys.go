@@ -10,15 +10,15 @@ import (
 	"shardkv/node/router/paging"
 )
 
-// turnBytes bounds the names of the keys of one turn, so that it fits a batch like any other.
-const turnBytes = 256 << 10
+// sliceBytes bounds the names of the keys of one slice, so that it fits a batch like any other.
+const sliceBytes = 256 << 10
 
 // hasManyKeys says whether a command has more keys than a transaction takes, and can do without one.
 func hasManyKeys(cmd kv.Command) bool {
 	return cmd.Splittable() && !txn.FitsKeys(len(cmd.Args), keyBytes(cmd))
 }
 
-// manyKeys executes such a command in turns, each with the time and the memory of a request. So its
+// manyKeys executes such a command in slices, each with the time and the memory of a request. So its
 // size neither holds up other clients nor adds to that memory. earlier are the pipeline's replies before it.
 func (c *Conn) manyKeys(cmd kv.Command, earlier []kv.Reply, opt lanes.Options) kv.Reply {
 	if cmd.ValuePerKey() {
@@ -26,9 +26,9 @@ func (c *Conn) manyKeys(cmd kv.Command, earlier []kv.Reply, opt lanes.Options) k
 	}
 	var sum int64
 	begun := false
-	for turn := range turnsOf(cmd) {
+	for slice := range slicesOf(cmd) {
 		c.deadline.Progress()
-		reply := c.spread(turn, opt)
+		reply := c.spread(slice, opt)
 		switch {
 		case reply.Kind == kv.Error && begun && cmd.IsWrite():
 			return kv.ErrorReply(kv.TextPartly)
@@ -41,12 +41,12 @@ func (c *Conn) manyKeys(cmd kv.Command, earlier []kv.Reply, opt lanes.Options) k
 	return kv.IntReply(sum)
 }
 
-// turnsOf yields a command with the next of its keys each time.
-func turnsOf(cmd kv.Command) iter.Seq[kv.Command] {
+// slicesOf yields a command with the next of its keys each time.
+func slicesOf(cmd kv.Command) iter.Seq[kv.Command] {
 	return func(yield func(kv.Command) bool) {
 		for rest := cmd.Args; len(rest) > 0; {
 			n := 0
-			for size := 0; n < min(len(rest), kv.MaxKeys) && size < turnBytes; n++ {
+			for size := 0; n < min(len(rest), kv.MaxKeys) && size < sliceBytes; n++ {
 				size += len(rest[n])
 			}
 			cmd.Args = rest[:n:n]
@@ -58,7 +58,7 @@ func turnsOf(cmd kv.Command) iter.Seq[kv.Command] {
 	}
 }
 
-// streamValues writes the reply to an MGET turn by turn. After the first, a failure can only close the connection.
+// streamValues writes the reply to an MGET slice by slice. After the first, a failure can only close the connection.
 func (c *Conn) streamValues(cmd kv.Command, earlier []kv.Reply, opt lanes.Options) kv.Reply {
 	sink := paging.From(c.deadline.Caller())
 	if sink == nil {
@@ -73,8 +73,8 @@ func (c *Conn) streamValues(cmd kv.Command, earlier []kv.Reply, opt lanes.Option
 		head = nil
 		return sink.Write(page)
 	}
-	for turn := range turnsOf(cmd) {
-		if err := c.readValues(turn, opt, write); err != nil {
+	for slice := range slicesOf(cmd) {
+		if err := c.readValues(slice, opt, write); err != nil {
 			if head == nil {
 				sink.Abort()
 			}

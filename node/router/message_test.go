@@ -287,7 +287,7 @@ func TestTooLargeMGetEndsEarly(t *testing.T) {
 			}
 			return replies, nil, true
 		}
-		for each, most := range map[int]int{40: mgetTurn / 40, 100: 1} {
+		for each, most := range map[int]int{40: mgetSlice / 40, 100: 1} {
 			clear(asked)
 			line := "MGET"
 			for s := range testShards {

@@ -7,7 +7,7 @@ import (
 )
 
 // spread executes a command over several shards: all of them beside each other, but
-// an MGET in turns, so that one whose values are too many ends before all are here.
+// an MGET in slices, so that one whose values are too many ends before all are here.
 func (c *Conn) spread(cmd kv.Command, opt lanes.Options) kv.Reply {
 	parts := cmd.Split(c.r.keys())
 	cmds, shards, replies := make([]kv.Command, len(parts)), make([]shard.ID, len(parts)), make([]kv.Reply, len(parts))
@@ -16,7 +16,7 @@ func (c *Conn) spread(cmd kv.Command, opt lanes.Options) kv.Reply {
 	}
 	most := len(cmd.Args)
 	if cmd.ValuePerKey() {
-		most = mgetTurn
+		most = mgetSlice
 	}
 	size, failed := 0, false
 	for from, to := 0, 0; from < len(cmds) && !failed; from = to {

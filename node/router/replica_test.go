@@ -21,13 +21,13 @@ import (
 // ways counts what a router tells of its reads.
 type ways struct {
 	mu    sync.Mutex
-	reads [reads.Ways]int
+	reads [reads.WayLabels]int
 	ages  []time.Duration
 }
 
 func (w *ways) hook(c *Config) {
 	c.Metrics = Metrics{
-		Read:  func(way reads.Way, reads int) { w.mu.Lock(); defer w.mu.Unlock(); w.reads[way] += reads },
+		Read:  func(way reads.WayLabel, reads int) { w.mu.Lock(); defer w.mu.Unlock(); w.reads[way] += reads },
 		Stale: func(age time.Duration) { w.mu.Lock(); defer w.mu.Unlock(); w.ages = append(w.ages, age) },
 	}
 }
@@ -72,7 +72,7 @@ func TestReadOnly(t *testing.T) {
 		if f.staleReads != 7 {
 			t.Fatal("read from a replica that is too old, or without being told to")
 		}
-		if want := [reads.Ways]int{reads.AtLeader: 1, reads.AtFollower: 2, reads.Stale: 7, reads.Forwarded: 2}; w.reads != want {
+		if want := [reads.WayLabels]int{reads.AtLeader: 1, reads.AtFollower: 2, reads.Stale: 7, reads.Forwarded: 2}; w.reads != want {
 			t.Fatalf("ways %v, want %v", w.reads, want)
 		}
 	})
@@ -87,7 +87,7 @@ func TestReadOnlyIsLinearizableByDefault(t *testing.T) {
 		f.hosts[2], f.age = true, time.Nanosecond
 		r := open(t, f, w.hook)
 		got := r.Conn().Do(t.Context(), commands(t, "GET "+key(1, "k")), Options{ReadOnly: true, Redirect: redirect})
-		if text(got[0]) != "nil" || w.reads != [reads.Ways]int{reads.AtFollower: 1} {
+		if text(got[0]) != "nil" || w.reads != [reads.WayLabels]int{reads.AtFollower: 1} {
 			t.Errorf("redirect %v: %s, ways %v", redirect, text(got[0]), w.reads)
 		}
 		end(t, r)
@@ -146,19 +146,19 @@ func TestFollowerReads(t *testing.T) {
 		defer end(t, r)
 		k, c := key(1, "k"), r.Conn()
 		expect(t, do(t, c, "SET "+k+" v", "GET "+k, "GET "+key(2, "own")), "OK", "v", "nil")
-		if w.reads != [reads.Ways]int{reads.AtFollower: 1, reads.AtLeader: 1} {
+		if w.reads != [reads.WayLabels]int{reads.AtFollower: 1, reads.AtLeader: 1} {
 			t.Fatalf("ways %v", w.reads)
 		}
 		fault, tries := error(rpc.ErrBehind), 0
 		f.onReplica = func(context.Context, string, []group.Read) error { tries++; return fault }
 		for _, pause := range []time.Duration{delivery.BehindPause, delivery.FailedPause} {
-			w.reads, tries = [reads.Ways]int{}, 0
+			w.reads, tries = [reads.WayLabels]int{}, 0
 			begin := time.Now()
 			for time.Since(begin) < pause {
 				expect(t, do(t, c, "GET "+k), "v")
 				<-time.After(pause / 10)
 			}
-			if w.reads != [reads.Ways]int{reads.Forwarded: 10} || tries != 1 {
+			if w.reads != [reads.WayLabels]int{reads.Forwarded: 10} || tries != 1 {
 				t.Errorf("%v: ways %v, the replica was tried %d times", fault, w.reads, tries)
 			}
 			fault = errBroken
@@ -292,7 +292,7 @@ func TestNoBalanceAtTheLeader(t *testing.T) {
 	for range 5 {
 		expect(t, do(t, r.Conn(), "GET "+key(2, "k")), "nil")
 	}
-	if w.reads != [reads.Ways]int{reads.AtLeader: 5} {
+	if w.reads != [reads.WayLabels]int{reads.AtLeader: 5} {
 		t.Errorf("ways %v", w.reads)
 	}
 }

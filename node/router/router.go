@@ -57,8 +57,8 @@ type Config struct {
 
 // Metrics are optional hooks, called inline: they must be quick.
 type Metrics struct {
-	Read  func(way reads.Way, reads int) // executed
-	Stale func(age time.Duration)        // how old the state may have been, for each time that READONLY reads were executed
+	Read  func(way reads.WayLabel, reads int) // executed
+	Stale func(age time.Duration)             // how old the state may have been, for each time that READONLY reads were executed
 }
 
 func (c *Config) check() error {
@@ -96,7 +96,7 @@ func (c *Config) check() error {
 		c.Commits = new(commits.Sampler)
 	}
 	if c.Metrics.Read == nil {
-		c.Metrics.Read = func(reads.Way, int) {}
+		c.Metrics.Read = func(reads.WayLabel, int) {}
 	}
 	if c.Metrics.Stale == nil {
 		c.Metrics.Stale = func(time.Duration) {}

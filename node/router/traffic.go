@@ -56,7 +56,7 @@ func (r *Router) countBatched(cmds []kv.Command, replies []kv.Reply) {
 	r.txns.CountWrites(way, writes)
 }
 
-func (r *Router) countHandBack(way coordinator.Way, reply kv.Reply) {
+func (r *Router) countHandBack(way coordinator.WayLabel, reply kv.Reply) {
 	switch {
 	case reply.Kind != kv.Error:
 	case reply.Code() == kv.Locked:

@@ -34,7 +34,7 @@ func TestHotReadsUseTheLocalReplica(t *testing.T) {
 		expect(t, do(t, c, "SET "+hot+" 1", "GET "+hot), "OK", "1")
 		expect(t, do(t, r.Conn(), "GET "+hot), "1")
 		expect(t, do(t, c, "GET "+key(1, "cold")), "nil")
-		if want := [reads.Ways]int{reads.AtFollower: 1, reads.Forwarded: 2}; w.reads != want || *seen != (namedHot{4, 4}) {
+		if want := [reads.WayLabels]int{reads.AtFollower: 1, reads.Forwarded: 2}; w.reads != want || *seen != (namedHot{4, 4}) {
 			t.Fatalf("ways %v, want %v; counted %+v", w.reads, want, *seen)
 		}
 	})

@@ -20,12 +20,12 @@ func (s *Set) Reads() router.Metrics {
 		Buckets: prometheus.ExponentialBuckets(0.001, 2, 16),
 	})
 	s.Registry.MustRegister(read, stale)
-	var ways [reads.Ways]prometheus.Counter
-	for way := range reads.Ways {
+	var ways [reads.WayLabels]prometheus.Counter
+	for way := range reads.WayLabels {
 		ways[way] = read.WithLabelValues(way.String())
 	}
 	return router.Metrics{
-		Read:  func(way reads.Way, reads int) { ways[way].Add(float64(reads)) },
+		Read:  func(way reads.WayLabel, reads int) { ways[way].Add(float64(reads)) },
 		Stale: func(age time.Duration) { stale.Observe(age.Seconds()) },
 	}
 }

@@ -106,7 +106,7 @@ func (c *conn) block(cmd kv.Command) {
 func (b *blockedCall) exec(cmds ...kv.Command) []kv.Reply {
 	c := b.conn
 	user, row := c.client.User(), command.Lookup([]byte(b.cmd.Name()))
-	if err := cmp.Or(row.CheckName(user, [][]byte{nil, b.cmd.Args[0]}), user.Check(b.cmd), c.gate.checkKeysOpen(b.cmd)); err != nil { // these may have changed
+	if err := cmp.Or(row.CheckName(user, [][]byte{nil, b.cmd.Args[0]}), user.Check(b.cmd), c.checker.checkKeysOpen(b.cmd)); err != nil { // these may have changed
 		return slices.Repeat([]kv.Reply{kv.ErrorReply(err.Error())}, len(cmds))
 	}
 	start, failedBefore := time.Now(), c.session.pipelineErr() != nil

@@ -23,7 +23,7 @@ type conn struct {
 	io     *clientio.Conn
 	stats  *introspect.Stats
 
-	gate     gate
+	checker  checker
 	session  session
 	pipeline pipeline
 	multi    multi
@@ -48,7 +48,7 @@ type conn struct {
 // newConn keeps its temporaries out of Serve's frame. Go halves the stack of an idle connection
 // only if less than a quarter of it is in use.
 func newConn(ctx context.Context, config *Config, cl *clients.Client) *conn {
-	c := &conn{config: config, client: cl, io: cl.IO, stats: config.Node.Stats, gate: gate{config, cl}}
+	c := &conn{config: config, client: cl, io: cl.IO, stats: config.Node.Stats, checker: checker{config, cl}}
 	c.session.init(ctx, config, cl)
 	c.pipeline = pipeline{conn: c, pages: newPageWriter(c)}
 	c.multi = multi{account: &c.io.Account, watches: watches{account: &c.io.Account}}

@@ -34,7 +34,7 @@ func (config *Config) serveForwarded(ctx context.Context, data []byte) []byte {
 	client := clients.StandIn(acl.ReadUser(r))
 	client.SetDB(r.Byte())
 	listsWritten := r.Bool()
-	c := &conn{config: config, client: client, gate: gate{config, client}, forwarded: true}
+	c := &conn{config: config, client: client, checker: checker{config, client}, forwarded: true}
 	c.session = session{config: config, ctx: ctx}
 	backend := c.session.open()
 	defer backend.Close()

@@ -27,7 +27,7 @@ var errTooManyKeys = fmt.Errorf("ERR too many keys: KEYS lists at most %d or %d 
 	maxListedKeys, maxListedBytes>>20, txn.MaxKeys)
 
 func (s *scope) selectDB(args [][]byte) (p kv.Reply) {
-	s.db, p = s.conn.gate.selectDB(s.db, args)
+	s.db, p = s.conn.checker.selectDB(s.db, args)
 	return p
 }
 

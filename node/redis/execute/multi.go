@@ -95,8 +95,8 @@ func (m *multi) room() (int64, string) {
 }
 
 // enqueue takes a command whose name and number of arguments are right.
-func (m *multi) enqueue(g gate, cmd *command.Command, args [][]byte) error {
-	_, keys, err := g.admit(g.client.DB(), cmd, args)
+func (m *multi) enqueue(ck checker, cmd *command.Command, args [][]byte) error {
+	_, keys, err := ck.admit(ck.client.DB(), cmd, args)
 	if err != nil {
 		return err
 	}
@@ -136,12 +136,12 @@ func compact(args [][]byte) [][]byte {
 }
 
 // transaction is EXEC, up to its execution.
-func (m *multi) transaction(g gate) (*transaction, error) {
+func (m *multi) transaction(ck checker) (*transaction, error) {
 	if !m.open {
 		return nil, errors.New("ERR EXEC without MULTI")
 	}
 	defer m.end()
-	tx, err := newTransaction(g, m.queue)
+	tx, err := newTransaction(ck, m.queue)
 	switch {
 	case errors.Is(err, errNotJoined), err == errRestoring:
 		return nil, cmp.Or(m.abort, err)
@@ -160,19 +160,19 @@ func (m *multi) transaction(g gate) (*transaction, error) {
 
 // newTransaction collects the keys, commands and messages of a queue. It checks the user's rights
 // again, which may have changed since the commands were queued.
-func newTransaction(g gate, queue []call) (*transaction, error) {
-	tx, db := &transaction{queue: queue, request: coordinator.Request{ReadOnly: true}}, g.client.DB()
+func newTransaction(ck checker, queue []call) (*transaction, error) {
+	tx, db := &transaction{queue: queue, request: coordinator.Request{ReadOnly: true}}, ck.client.DB()
 	if len(queue) <= txn.MaxWideCommands {
 		tx.commands = make([]kv.Command, 0, len(queue))
 		tx.request.Keys = make([]kv.Key, 0, len(queue))
 	}
 	for i, queued := range queue {
-		data, keys, err := g.admit(db, queued.cmd, queued.args)
+		data, keys, err := ck.admit(db, queued.cmd, queued.args)
 		switch {
 		case err != nil:
 			return nil, err
 		case queued.cmd.FullName == "select":
-			db, _ = g.selectDB(db, queued.args)
+			db, _ = ck.selectDB(db, queued.args)
 		case queued.cmd.Publishes():
 			if queue[i].outcome, err = publication(queued.args); err != nil {
 				queue[i].reply = reply.Error(err)

@@ -70,7 +70,7 @@ func (p *pipeline) run(requests []resp.Request) {
 		if c.replies == replySkipNext {
 			c.replies = replySkipThis
 		}
-		p.admit(&requests[i])
+		p.add(&requests[i])
 		if c.endCommand(requests[i].Args); c.replies == replySkipThis {
 			p.flush()
 			c.replies = replyOn
@@ -82,9 +82,9 @@ func (p *pipeline) run(requests []resp.Request) {
 	c.client.Commands.Add(int64(len(requests)))
 }
 
-// admit turns a request into an item. A command that depends on earlier ones, or changes how
-// later ones are admitted, is executed at once instead.
-func (p *pipeline) admit(q *resp.Request) {
+// add turns a request into an item. A command that depends on earlier ones, or changes how
+// later ones are checked, is executed at once instead.
+func (p *pipeline) add(q *resp.Request) {
 	c := p.conn
 	if q.Refusal != "" {
 		p.reject(nil, errors.New(q.Refusal))
@@ -93,7 +93,7 @@ func (p *pipeline) admit(q *resp.Request) {
 	prefix, args, malformed := command.CutPrefix(q.Args)
 	q.Args = args
 	c.multi.notePrefix(prefix)
-	cmd, err := c.gate.find(q.Args, c.multi.open)
+	cmd, err := c.checker.find(q.Args, c.multi.open)
 	err = cmp.Or(err, malformed)
 	if err == nil && c.redirected {
 		err = c.moved(cmd, q.Args)
@@ -107,7 +107,7 @@ func (p *pipeline) admit(q *resp.Request) {
 	case p.mustDisconnect(cmd, q.Args):
 		c.quit = true
 	case c.multi.open && !cmd.Flags.Has(kv.FlagEndsMulti):
-		if err := c.multi.enqueue(c.gate, cmd, q.Args); err != nil {
+		if err := c.multi.enqueue(c.checker, cmd, q.Args); err != nil {
 			p.reject(cmd, err)
 		} else {
 			p.reply(replyQueued)
@@ -121,7 +121,7 @@ func (p *pipeline) admit(q *resp.Request) {
 
 func (p *pipeline) addData(cmd *command.Command, args [][]byte, prefix command.Prefix) {
 	c := p.conn
-	data, err := c.gate.parse(c.client.DB(), cmd, args)
+	data, err := c.checker.parse(c.client.DB(), cmd, args)
 	if err == nil && prefix.ID != nil && data.IsWrite() {
 		data.Once, err = c.newOnce(prefix, data.Keys(), call{cmd: cmd, args: args})
 	}
@@ -190,7 +190,7 @@ func (p *pipeline) addCall(cmd *command.Command, args [][]byte, prefix command.P
 		k.outcome, err = publication(args)
 	case cmd.FullName == "exec":
 		prefix = c.multi.prefix
-		if k.tx, err = c.multi.transaction(c.gate); err == nil {
+		if k.tx, err = c.multi.transaction(c.checker); err == nil {
 			c.findFunctions(k.tx)
 		}
 	case cmd.IsEval():

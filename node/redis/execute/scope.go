@@ -113,7 +113,7 @@ func (s *scope) sort(sort generic.PatternSort) kv.Reply {
 
 // call parses, authorizes and runs a command on data in the transaction.
 func (s *scope) call(cmd *command.Command, args [][]byte) kv.Reply {
-	data, err := s.conn.gate.parseInTx(s.db, cmd, args)
+	data, err := s.conn.checker.parseInTx(s.db, cmd, args)
 	switch {
 	case err == nil:
 		data.AllowOOM = s.allowOOM

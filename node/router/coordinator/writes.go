@@ -11,11 +11,11 @@ import (
 	"shardkv/node/router/commits"
 )
 
-// Way is how a write is sent to its groups; see node/router/DESIGN.md.
-type Way uint8
+// WayLabel tells the metrics how a write is sent to its groups; see node/router/DESIGN.md.
+type WayLabel uint8
 
 const (
-	InBatch Way = iota
+	InBatch WayLabel = iota
 	Alone
 	InWideBatch
 	InSpanningBatch
@@ -65,7 +65,7 @@ func newWriteCounts() *writeCounts {
 }
 
 // CountWrites counts writes that try a way.
-func (w *writeCounts) CountWrites(way Way, writes int) {
+func (w *writeCounts) CountWrites(way WayLabel, writes int) {
 	if writes > 0 {
 		w.sentBy[way].Add(float64(writes))
 		w.taken.Add(int64(writes))
@@ -73,7 +73,7 @@ func (w *writeCounts) CountWrites(way Way, writes int) {
 }
 
 // CountRefusal counts a write that needs another try.
-func (w *writeCounts) CountRefusal(way Way, reason string) {
+func (w *writeCounts) CountRefusal(way WayLabel, reason string) {
 	w.refused.WithLabelValues(wayLabels[way], reason).Inc()
 	w.taken.Add(-1)
 }

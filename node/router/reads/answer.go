@@ -9,7 +9,7 @@ import (
 )
 
 // taken hands the replies of a message out.
-func (o *outbox) taken(m *message, replies []group.ReadReply, way Way) {
+func (o *outbox) taken(m *message, replies []group.ReadReply, way WayLabel) {
 	o.set.cfg.Metrics.Read(way, executed(replies))
 	m.answered = true
 	if len(replies) < len(m.reads) {

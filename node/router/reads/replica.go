@@ -20,18 +20,20 @@ const (
 	LeastOutstanding                // to the replica with the fewest reads from here on their way; ties in turn
 )
 
-// Way is how reads were executed.
-type Way uint8
+// WayLabel tells the metrics how reads were executed.
+type WayLabel uint8
 
 const (
-	AtLeader   Way = iota // by the leader, on this node
-	Forwarded             // by another node
-	AtFollower            // on this node's replica, at a point that the leader gave
-	Stale                 // on this node's replica, within the bound of READONLY
-	Ways                  // their number
+	AtLeader   WayLabel = iota // by the leader, on this node
+	Forwarded                  // by another node
+	AtFollower                 // on this node's replica, at a point that the leader gave
+	Stale                      // on this node's replica, within the bound of READONLY
+	WayLabels                  // their number
 )
 
-func (w Way) String() string { return [Ways]string{"leader", "forwarded", "follower", "stale"}[w] }
+func (w WayLabel) String() string {
+	return [WayLabels]string{"leader", "forwarded", "follower", "stale"}[w]
+}
 
 // A follower can execute a read in two ways. Usually it asks the leader how far the log is, and waits
 // until it has applied that much, so the read is linearizable. On the route Unconfirmed it asks nobody,

@@ -61,7 +61,7 @@ type Config struct {
 
 // Metrics is router.Metrics.
 type Metrics struct {
-	Read  func(way Way, reads int)
+	Read  func(way WayLabel, reads int)
 	Stale func(age time.Duration)
 }
 
