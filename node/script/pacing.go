@@ -8,8 +8,8 @@ import (
 // pacing is what the Scheduler knows of one run.
 type pacing struct {
 	ctx      context.Context
-	began    time.Time // It moves on by each wait for a turn.
-	left     int       // steps of the present turn
+	began    time.Time // It moves on by each wait for a quantum.
+	left     int       // steps of the present quantum
 	computed int       // steps so far
 	stage    stage
 	waited   time.Duration // since Input.Progress was last called
@@ -20,23 +20,23 @@ type pacing struct {
 // check is lua.VM.Check.
 func (in *interpreter) check(steps int) {
 	in.computed += steps
-	if in.stage == short && in.computed > shortTurns*turnSteps {
+	if in.stage == short && in.computed > shortQuanta*quantumSteps {
 		in.stage = queued
 	}
 	in.spend(steps)
 	in.stopIfTold()
 }
 
-// spend takes steps from the run's turn, and waits for the next one if that is over.
+// spend takes steps from the run's quantum, and waits for the next one if that is over.
 func (in *interpreter) spend(steps int) {
 	in.left -= steps
 	if in.left < 0 && in.Scheduler != nil && in.Scheduler.spent.Add(int64(steps)) > spareSteps {
-		in.awaitTurn()
+		in.awaitQuantum()
 	}
 }
 
-// awaitTurn counts its time neither against the script's limit, nor against the deadline of its transaction.
-func (in *interpreter) awaitTurn() {
+// awaitQuantum counts its time neither against the script's limit, nor against the deadline of its transaction.
+func (in *interpreter) awaitQuantum() {
 	start := time.Now()
 	err := in.Scheduler.await(in.ctx, in.stage)
 	in.waited += time.Since(start)
@@ -53,7 +53,7 @@ func (in *interpreter) awaitTurn() {
 	}
 	in.vm.Extend(took)
 	in.began = in.began.Add(took)
-	in.left = turnSteps
+	in.left = quantumSteps
 	if in.stage == queued {
 		in.stage = admitted
 	}

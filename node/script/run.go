@@ -37,9 +37,9 @@ type Input struct {
 	// Expect, if set, is told of decoded lists from which the script may build the names of keys.
 	Expect func(list kv.Reply)
 
-	// Scheduler, if set, makes the run take turns with others.
+	// Scheduler, if set, makes the run share the processors with others.
 	Scheduler *Scheduler
-	// Progress, if set, gives the transaction more time after long waits for turns. An error aborts the script.
+	// Progress, if set, gives the transaction more time after long waits for the processor. An error aborts the script.
 	Progress func() error
 	// Err, if set, is asked now and then for an error that aborts the script.
 	Err func() error

@@ -13,25 +13,25 @@ import (
 )
 
 // Go shares the processors evenly among goroutines, so beside 300 scripts every step of another
-// request would wait for 300 time slices. Scripts therefore compute in turns. A dispatcher hands out
-// a few turns, and then yields to all other goroutines. It runs again when a processor has nothing
+// request would wait for 300 time slices. Scripts therefore compute in quanta. A dispatcher hands out
+// a few quanta, and then yields to all other goroutines. It runs again when a processor has nothing
 // older to do, so scripts use all idle cores and never crowd a busy one.
 //
-// A turn is an amount of work, and is not given back. So a script that waits for data holds nothing.
+// A quantum is an amount of work, and is not given back. So a script that waits for data holds nothing.
 
 // Amounts of work, in the interpreter's steps.
 const (
-	freeSteps  = 8 << 10   // that a run may take before its first turn
-	turnSteps  = 64 << 10  // about a millisecond
-	spareSteps = 256 << 10 // that all runs together may take without turns, once no run waits
+	freeSteps    = 8 << 10   // that a run may take before its first quantum
+	quantumSteps = 64 << 10  // about a millisecond
+	spareSteps   = 256 << 10 // that all runs together may take without quanta, once no run waits
 
 	stepTime = 32 * time.Nanosecond // converts the time of a command to steps
 )
 
 const (
-	turnsPerPass = 2    // for short runs, and as many for long ones
-	maxWaiting   = 4096 // runs of one stage; each keeps an interpreter
-	shortTurns   = 2    // after so many, a run is long
+	quantaPerPass = 2    // for short runs, and as many for long ones
+	maxWaiting    = 4096 // runs of one stage; each keeps an interpreter
+	shortQuanta   = 2    // after so many, a run is long
 
 	slowAfter = time.Second // From then on a run is reported, and can be killed.
 	warnFor   = time.Minute
@@ -42,8 +42,8 @@ var (
 	errKilled  = errors.New("ERR Script killed by user with SCRIPT KILL, and nothing was written")
 )
 
-// stage says in which list a run waits for its next turn. Short runs pass long ones. Of those only
-// a few take turns until they end, since under overload none would finish if all shared the cores.
+// stage says in which list a run waits for its next quantum. Short runs pass long ones. Of those only
+// a few get quanta until they end, since under overload none would finish if all shared the cores.
 type stage int
 
 const (
@@ -66,15 +66,15 @@ type Scheduler struct {
 	slowAt atomic.Pointer[time.Time] // when a run was last found to be slow, or to have waited that long
 }
 
-// await returns when a run has its next turn.
+// await returns when a run has its next quantum.
 func (s *Scheduler) await(ctx context.Context, at stage) error {
-	list, turn := &s.waiting[at], make(chan struct{})
+	list, quantum := &s.waiting[at], make(chan struct{})
 	s.mu.Lock()
 	if list.Len() >= maxWaiting {
 		s.mu.Unlock()
 		return errCrowded
 	}
-	place := list.Push(turn)
+	place := list.Push(quantum)
 	if !s.dispatching {
 		s.dispatching = true
 		go s.dispatch()
@@ -82,7 +82,7 @@ func (s *Scheduler) await(ctx context.Context, at stage) error {
 	s.mu.Unlock()
 
 	select {
-	case <-turn:
+	case <-quantum:
 	case <-ctx.Done():
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -98,9 +98,9 @@ func (s *Scheduler) dispatch() {
 	for more := true; more; {
 		runtime.Gosched()
 		s.mu.Lock()
-		woken := s.wake(admitted, turnsPerPass)
-		woken += s.wake(queued, turnsPerPass-woken)
-		woken += s.wake(short, turnsPerPass)
+		woken := s.wake(admitted, quantaPerPass)
+		woken += s.wake(queued, quantaPerPass-woken)
+		woken += s.wake(short, quantaPerPass)
 		if s.waiting[short].Len()+s.waiting[queued].Len()+s.waiting[admitted].Len() == 0 {
 			s.spent.Store(0)
 		}
@@ -110,7 +110,7 @@ func (s *Scheduler) dispatch() {
 	}
 }
 
-// wake gives turns to the first runs of a stage, and returns to how many.
+// wake gives quanta to the first runs of a stage, and returns to how many.
 func (s *Scheduler) wake(at stage, most int) int {
 	n := min(most, s.waiting[at].Len())
 	for range n {

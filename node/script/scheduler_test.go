@@ -50,7 +50,7 @@ func (c *crowd) run(ctx context.Context, source string, input Input) error {
 	return err
 }
 
-// start runs scripts until the test ends, and returns once each has had its first turns.
+// start runs scripts until the test ends, and returns once each has had its first quanta.
 func (c *crowd) start(scripts, commands int) {
 	for range scripts {
 		c.running.Go(func() { c.run(c.t.Context(), computing(commands), Input{}) })
@@ -125,7 +125,7 @@ func TestScriptsThatWaitForDataHoldNothing(t *testing.T) {
 	})
 }
 
-// stall makes scripts wait for their next turn until dispatch is called.
+// stall makes scripts wait for their next quantum until dispatch is called.
 func (c *crowd) stall() {
 	c.dispatching = true
 	c.spent.Store(spareSteps)
