@@ -46,11 +46,6 @@ func (p *Peers) FetchRegistry(ctx context.Context) (catalog.Registry, error) {
 	return p.registry.Fetch(ctx)
 }
 
-// Configure has the ctrler change the settings, and returns them. Errors as with Change.
-func (p *Peers) Configure(ctx context.Context, c settings.Change) (settings.Settings, error) {
-	return p.control.Configure(ctx, c)
-}
-
 // Settings returns those of the Registry. Until ctx ends, it fetches the registry for a number of changes.
 func (p *Peers) Settings(ctx context.Context, atLeast uint64) settings.Settings {
 	for p.Registry().Settings.Num < atLeast {
@@ -59,18 +54,6 @@ func (p *Peers) Settings(ctx context.Context, atLeast uint64) settings.Settings 
 		}
 	}
 	return p.Registry().Settings
-}
-
-// EditUsers has the ctrler apply an edit, which may be empty, and returns the newest users. applied
-// is false if another edit came first. It may be repeated. Errors as with Change.
-func (p *Peers) EditUsers(ctx context.Context, known settings.Users, e settings.UserEdit) (users settings.Users, applied bool, err error) {
-	return p.control.EditUsers(ctx, known, e)
-}
-
-// EditCaches has the ctrler apply an edit unless another came first, and returns the newest caches.
-// It may be repeated. Errors as with Change.
-func (p *Peers) EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
-	return p.control.EditCaches(ctx, e)
 }
 
 // Removed says whether this node has been removed from the cluster. Its own

@@ -1,5 +1,5 @@
 // Package peers is what a node knows of the other nodes and how it calls them. Peers
-// carries commands to replicas itself, and hands everything else to a part below internal:
+// carries commands to replicas itself, and hands everything else to a package below it:
 //
 //	topology   the routing table (Directory), and the polls that fill it (Poller)
 //	catalog    this node's copies of the configs and the registry

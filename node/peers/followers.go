@@ -4,12 +4,13 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"shardkv/group"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
+	"shardkv/node/peers/peercall"
+	"shardkv/node/peers/topology"
 )
 
 // Followers returns how many followers of every group have logged the writes that were
@@ -78,32 +79,21 @@ const reportTimeout = 500 * time.Millisecond
 
 // countReached asks the nodes of some groups, and counts the replicas that have committed a point.
 func (p *Peers) countReached(ctx context.Context, points map[shard.GID]group.Point) map[shard.GID]int {
-	t, nodes, counts := p.Table(), map[string]bool{}, map[shard.GID]int{}
+	t, counts := p.Table(), map[shard.GID]int{}
+	var nodes []string
 	for gid := range points {
-		for _, h := range t.Holders[gid] {
-			nodes[h.Node] = t.Nodes[h.Node].Reachable()
-		}
+		nodes = append(nodes, topology.Holding(t, gid)...)
 	}
+	slices.Sort(nodes)
 	// The client's timeout must not end a call, since a failed one makes the node a suspect.
 	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), reportTimeout)
 	defer cancel()
-	var calls sync.WaitGroup
-	var mu sync.Mutex
-	for node, reachable := range nodes {
-		if !reachable {
-			continue
-		}
-		calls.Go(func() {
-			report, err := p.NodeReport(asking, node)
-			mu.Lock()
-			defer mu.Unlock()
-			for _, r := range report.Replicas {
-				if point, ok := points[r.GID]; ok && err == nil && r.Epoch == point.Epoch && r.Commit >= point.Index {
-					counts[r.GID]++
-				}
+	for _, report := range peercall.Gather(asking, slices.Compact(nodes), p.NodeReport) {
+		for _, r := range report.Replicas {
+			if point, ok := points[r.GID]; ok && r.Epoch == point.Epoch && r.Commit >= point.Index {
+				counts[r.GID]++
 			}
-		})
+		}
 	}
-	calls.Wait()
 	return counts
 }

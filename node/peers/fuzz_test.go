@@ -10,11 +10,11 @@ import (
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/wiretest"
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 	"shardkv/node/peers/rpc"
 	"shardkv/node/peers/topology"
-	"shardkv/node/peers/wiretest"
 )
 
 func FuzzReport(f *testing.F) {

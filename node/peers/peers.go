@@ -57,18 +57,26 @@ func (c *Config) check() error {
 // Peers knows and calls the other nodes. It is router.Table and router.Sender,
 // driver.Configs and driver.Donors, and group.Peers.
 type Peers struct {
+	*controlCalls
+	*inspectCalls
+	*transferCalls
+
 	calls     *calls.Caller
 	directory *topology.Directory
 	poller    *topology.Poller
 	configs   *catalog.Configs
 	registry  *catalog.RegistryCache
 	reader    *readindex.Reader
-	control   *control.Service
-	inspect   *inspect.Service
-	transfer  *transfer.Service
 
 	largeReads *budget.Pool
 }
+
+// Peers embeds these, so their calls are its own methods.
+type (
+	controlCalls  = control.Service
+	inspectCalls  = inspect.Service
+	transferCalls = transfer.Service
+)
 
 var (
 	_ driver.Donors  = (*Peers)(nil)
@@ -94,9 +102,9 @@ func Open(c Config) (*Peers, error) {
 		Own: &topology.Reporter{Name: c.Name, Host: p.calls.Host, Counts: c.Counts, Describe: c.Host, Directory: p.directory},
 	}
 	p.reader = &readindex.Reader{Calls: p.calls}
-	p.control = &control.Service{Calls: p.calls, AutoJoin: c.AutoJoin, Name: p.Name}
-	p.inspect = &inspect.Service{Calls: p.calls, Steady: c.Steady, Protected: func() bool { return c.Protected != nil && c.Protected() }}
-	p.transfer = &transfer.Service{Calls: p.calls, Name: p.Name}
+	p.controlCalls = &control.Service{Calls: p.calls, AutoJoin: c.AutoJoin, Name: p.Name}
+	p.inspectCalls = &inspect.Service{Calls: p.calls, Steady: c.Steady, Protected: func() bool { return c.Protected != nil && c.Protected() }}
+	p.transferCalls = &transfer.Service{Calls: p.calls, Name: p.Name}
 	if c.ConfigFile != "" {
 		p.configs.Persist(c.ConfigFile)
 	}
@@ -119,9 +127,9 @@ func (p *Peers) serve() {
 	p.configs.Serve()
 	p.registry.Serve()
 	p.reader.Serve()
-	p.control.Serve()
-	p.inspect.Serve()
-	p.transfer.Serve()
+	p.controlCalls.Serve()
+	p.inspectCalls.Serve()
+	p.transferCalls.Serve()
 }
 
 // Close stops polling and waits for it. The network is its owner's to close, first.

@@ -73,7 +73,8 @@ func (p *Peers) readAt(ctx context.Context, node string, k transport.Kind, gid s
 	if k == transport.KindRead {
 		req = rpc.AppendWitness(req, p.calls.Witness(gid))
 	}
-	r, err := rpc.Unwrap(p.calls.Net.Ask(ctx, node, k, appendRoom(rpc.AppendReads(req, gid, reads), reads)))
+	req = wire.AppendUvarints(rpc.AppendReads(req, gid, reads), uint64(roomOf(reads)))
+	r, err := rpc.Unwrap(p.calls.Net.Ask(ctx, node, k, req))
 	return rpc.Decode(r, err, rpc.ReadReadReplies)
 }
 

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"encoding/binary"
 
 	"shardkv/group"
 	"shardkv/internal/kv"
@@ -11,15 +10,7 @@ import (
 	"shardkv/node/peers/rpc"
 )
 
-// The reads of one call have the same kv.Room. It follows them in the request.
-
-func appendRoom(req []byte, reads []group.Read) []byte {
-	if len(reads) == 0 {
-		return req
-	}
-	return binary.AppendUvarint(req, uint64(reads[0].Command.Room))
-}
-
+// roomOf returns the kv.Room that the reads of one call share. It follows them in the request.
 func roomOf(reads []group.Read) kv.Room {
 	if len(reads) == 0 {
 		return kv.SmallRoom

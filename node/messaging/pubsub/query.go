@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -105,25 +104,16 @@ func (b *Broker) serveQuery(_ context.Context, from string, q Query) (answer []b
 	return answer, nil
 }
 
-// eachPeer runs call for all peers in parallel and waits.
-func (b *Broker) eachPeer(call func(ctx context.Context, node string)) {
-	ctx, cancel := context.WithTimeout(b.ctx, announceTimeout)
-	defer cancel()
-	var calls sync.WaitGroup
-	for _, node := range b.peers() {
-		calls.Go(func() { call(ctx, node) })
-	}
-	calls.Wait()
-}
-
 // announce waits until the peers publish to this node. One that has just started may
 // get its first subscriber before gossip has spread the news.
 func (b *Broker) announce() {
-	b.eachPeer(func(ctx context.Context, node string) {
+	ctx, cancel := context.WithTimeout(b.ctx, announceTimeout)
+	defer cancel()
+	peercall.Gather(ctx, b.peers(), func(ctx context.Context, node string) (bool, error) {
 		for {
 			known, err := announceCall.Ask(ctx, b.net, node, peercall.None{})
 			if err != nil || known || !wake.Sleep(ctx, retryPause) {
-				return
+				return known, err
 			}
 		}
 	})

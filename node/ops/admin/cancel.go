@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/shard"
 	"shardkv/node/api"
+	"shardkv/node/peers/control"
 )
 
 // CancelMoves ends the moves of shards. The config number is 0 if nothing moved.
@@ -16,7 +17,7 @@ func (a *Service) CancelMoves(ctx context.Context) (api.Changed, error) {
 	}
 	asking, cancel := firstPart(ctx, 0.8)
 	defer cancel()
-	done, err := a.peers.CancelMoves(asking)
+	done, err := a.peers.Change(asking, control.Change{Verb: control.Cancel})
 	if err != nil {
 		return api.Changed{}, apiError(err)
 	}

@@ -117,6 +117,14 @@ func (c *Caller) Ctrler() (host.Ctrler, error) {
 	return nil, c.SendOn(0)
 }
 
+// CtrlerTarget is Target for a request to the ctrler.
+func (c *Caller) CtrlerTarget(r *wire.Reader) (host.Ctrler, error) {
+	if err := r.Close(); err != nil {
+		return nil, err
+	}
+	return c.Ctrler()
+}
+
 // SendOn refuses on behalf of a replica that is not here.
 func (c *Caller) SendOn(gid shard.GID) error {
 	hint := c.Table().Leaders[gid]

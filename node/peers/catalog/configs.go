@@ -299,10 +299,7 @@ func (h *Configs) Newest(ctx context.Context) (shard.Config, error) {
 }
 
 func (h *Configs) newestHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	replica, err := h.calls.Ctrler()
+	replica, err := h.calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}

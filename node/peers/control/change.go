@@ -114,10 +114,7 @@ func readChanged(r *wire.Reader) Changed {
 
 func (x *Service) changeHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	c := readChange(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	replica, err := x.Calls.Ctrler()
+	replica, err := x.Calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/internal/shard"
-	"shardkv/node/peers/wiretest"
+	"shardkv/internal/tooling/wiretest"
 )
 
 func FuzzChange(f *testing.F) {

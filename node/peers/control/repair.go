@@ -10,7 +10,6 @@ import (
 	"shardkv/internal/wire"
 	"shardkv/migrate"
 	"shardkv/node/peers/calls"
-	"shardkv/node/peers/host"
 	"shardkv/node/peers/rpc"
 )
 
@@ -47,7 +46,7 @@ func (x *Service) Abandon(ctx context.Context, gid shard.GID, dryRun bool) ([]st
 
 func (x *Service) abandonHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	gid, dryRun := shard.ReadGID(r), r.Bool()
-	c, err := x.repairer(r)
+	c, err := x.Calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}
@@ -65,18 +64,10 @@ func (x *Service) Repairs(ctx context.Context) (lines []string, pending bool, er
 }
 
 func (x *Service) repairsHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
-	c, err := x.repairer(r)
+	c, err := x.Calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}
 	lines, pending, err := c.Repairs(ctx)
 	return wire.AppendBool(wire.AppendStrings(nil, lines), pending), err
-}
-
-// repairer ends a request and returns this node's ctrler replica.
-func (x *Service) repairer(r *wire.Reader) (host.Ctrler, error) {
-	if c, ok := x.Calls.Host.Ctrler(); ok {
-		return c, r.Close()
-	}
-	return nil, x.Calls.SendOn(0)
 }

@@ -9,7 +9,7 @@ import (
 	"shardkv/node/peers/rpc"
 )
 
-// Configure has the ctrler change the settings, and returns them. It may be repeated.
+// Configure has the ctrler change the settings, and returns them. It may be repeated. Errors as with Change.
 func (x *Service) Configure(ctx context.Context, c settings.Change) (settings.Settings, error) {
 	r, err := x.Calls.AtLeader(ctx, 0, transport.KindConfigure, wire.AppendString(rpc.NewRequest(0), c.Events), x.configureHere)
 	return rpc.Decode(r, err, settings.Read)
@@ -17,10 +17,7 @@ func (x *Service) Configure(ctx context.Context, c settings.Change) (settings.Se
 
 func (x *Service) configureHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	change := settings.ReadChange(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	c, err := x.Calls.Ctrler()
+	c, err := x.Calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +25,9 @@ func (x *Service) configureHere(ctx context.Context, r *wire.Reader) ([]byte, er
 	return now.Append(nil), err
 }
 
-// EditUsers is ctrler.Replica.EditUsers at the leader. If known is current, it is not sent again.
+// EditUsers has the ctrler apply an edit, which may be empty, and returns the newest users. applied
+// is false if another edit came first. If known is current, it is not sent again.
+// It may be repeated. Errors as with Change.
 func (x *Service) EditUsers(ctx context.Context, known settings.Users, e settings.UserEdit) (users settings.Users, applied bool, err error) {
 	request := e.AppendBody(wire.AppendUvarints(rpc.NewRequest(0), known.ID))
 	r, err := x.Calls.AtLeader(ctx, 0, transport.KindUsers, request, x.editUsersHere)
@@ -44,10 +43,7 @@ func (x *Service) EditUsers(ctx context.Context, known settings.Users, e setting
 
 func (x *Service) editUsersHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	known, edit := r.Uvarint(), settings.ReadUserEdit(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	c, err := x.Calls.Ctrler()
+	c, err := x.Calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +55,8 @@ func (x *Service) editUsersHere(ctx context.Context, r *wire.Reader) ([]byte, er
 	return answer, err
 }
 
-// EditCaches is ctrler.Replica.EditCaches at the leader.
+// EditCaches has the ctrler apply an edit unless another came first, and returns the newest caches.
+// It may be repeated. Errors as with Change.
 func (x *Service) EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
 	r, err := x.Calls.AtLeader(ctx, 0, transport.KindEditCaches, e.AppendBody(rpc.NewRequest(0)), x.editCachesHere)
 	return rpc.Decode(r, err, settings.ReadCaches)
@@ -67,10 +64,7 @@ func (x *Service) EditCaches(ctx context.Context, e settings.CacheEdit) (setting
 
 func (x *Service) editCachesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	edit := settings.ReadCacheEdit(r)
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	c, err := x.Calls.Ctrler()
+	c, err := x.Calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}

@@ -19,17 +19,14 @@ func (x *Service) Remove(ctx context.Context, gid shard.GID, serverID string) er
 
 func (x *Service) removeHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	gid, server := shard.ReadGID(r), r.String()
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
 	if gid == 0 {
-		c, err := x.Calls.Ctrler()
+		c, err := x.Calls.CtrlerTarget(r)
 		if err != nil {
 			return nil, err
 		}
 		return nil, c.Remove(ctx, server)
 	}
-	g, err := x.Calls.Replica(gid)
+	g, err := x.Calls.Target(r, gid)
 	if err != nil {
 		return nil, err
 	}
@@ -45,10 +42,7 @@ func (x *Service) RemoveNodes(ctx context.Context, ids []string) error {
 
 func (x *Service) removeNodesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	ids := r.Strings()
-	if err := r.Close(); err != nil {
-		return nil, err
-	}
-	c, err := x.Calls.Ctrler()
+	c, err := x.Calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/tooling/wiretest"
 	"shardkv/migrate"
 	"shardkv/migrate/driver"
-	"shardkv/node/peers/wiretest"
 )
 
 func FuzzShardReport(f *testing.F) {

@@ -135,7 +135,7 @@ func reportShards(g host.Group, asked time.Time) ShardReport {
 const fractionUnit = 1 << 20
 
 // SizesOf is ShardsOf with up-to-date sizes, for which a leader may take half a
-// second. It also sets the remaining fields, unless the node is too old to tell.
+// second. It also sets the remaining fields, unless that call fails and ShardsOf stands in.
 func (x *Service) SizesOf(ctx context.Context, node string, gid shard.GID) (ShardReport, error) {
 	r, err := x.Calls.Ask(ctx, node, transport.KindSizes, rpc.GroupRequest(gid), x.sizesHere)
 	if err != nil {
@@ -180,8 +180,7 @@ func (x *Service) sizesHere(ctx context.Context, r *wire.Reader) ([]byte, error)
 	return b, nil
 }
 
-// HasPassword asks a node whether its clients must authenticate. It fails for a
-// node that is too old to tell.
+// HasPassword asks a node whether its clients must authenticate.
 func (x *Service) HasPassword(ctx context.Context, node string) (bool, error) {
 	r, err := x.Calls.Ask(ctx, node, transport.KindHasPassword, rpc.NewRequest(0), x.hasPasswordHere)
 	return rpc.Decode(r, err, (*wire.Reader).Bool)

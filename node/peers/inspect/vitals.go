@@ -2,7 +2,7 @@ package inspect
 
 import (
 	"context"
-	"sync"
+	"slices"
 	"time"
 
 	"shardkv/group"
@@ -10,7 +10,9 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
 	"shardkv/migrate/pace"
+	"shardkv/node/peers/peercall"
 	"shardkv/node/peers/rpc"
+	"shardkv/node/peers/topology"
 )
 
 // Vitals asks the node of a server for its clock and its disk.
@@ -58,29 +60,17 @@ const latenciesTimeout = 200 * time.Millisecond
 // Latencies returns, by node, how long client commands took in the groups led there,
 // from every node that holds a replica of one of these groups and answers.
 func (x *Service) Latencies(ctx context.Context, gids []shard.GID) map[string]pace.Latencies {
-	nodes := map[string]bool{}
+	var nodes []string
 	for _, gid := range gids {
-		for _, h := range x.Calls.Table().Holders[gid] {
-			nodes[h.Node] = true
-		}
+		nodes = append(nodes, topology.Holding(x.Calls.Table(), gid)...)
 	}
+	slices.Sort(nodes)
 	ctx, cancel := context.WithTimeout(ctx, latenciesTimeout)
 	defer cancel()
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	all := make(map[string]pace.Latencies, len(nodes))
-	for node := range nodes {
-		wg.Go(func() {
-			r, err := x.Calls.Ask(ctx, node, transport.KindLatencies, rpc.NewRequest(0), x.latenciesHere)
-			if l, err := rpc.Decode(r, err, pace.ReadLatencies); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				all[node] = l
-			}
-		})
-	}
-	wg.Wait()
-	return all
+	return peercall.Gather(ctx, slices.Compact(nodes), func(ctx context.Context, node string) (pace.Latencies, error) {
+		r, err := x.Calls.Ask(ctx, node, transport.KindLatencies, rpc.NewRequest(0), x.latenciesHere)
+		return rpc.Decode(r, err, pace.ReadLatencies)
+	})
 }
 
 // latenciesHere adds up what this node's replicas counted.

@@ -43,7 +43,7 @@ func Whole(a Answer) Handler {
 // Enveloped makes the transport's handler from a Handler.
 func Enveloped(h Handler) transport.Handler {
 	return func(ctx context.Context, from string, req []byte) ([]byte, error) {
-		return Serve(ctx, from, req, h, Classify), nil
+		return Serve(ctx, from, req, h), nil
 	}
 }
 
@@ -55,7 +55,7 @@ func Unwrap(reply []byte, err error) (*wire.Reader, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return Body(reply, Explain)
+	return Body(reply)
 }
 
 // Ask calls one node; this one without a network. (Its answer is encoded all the
@@ -64,5 +64,5 @@ func (e Endpoint) Ask(ctx context.Context, node string, k transport.Kind, req []
 	if node != e.Self {
 		return Unwrap(e.Net.Ask(ctx, node, k, req))
 	}
-	return Unwrap(Serve(ctx, node, req, Whole(here), Classify), nil)
+	return Unwrap(Serve(ctx, node, req, Whole(here)), nil)
 }

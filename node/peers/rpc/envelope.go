@@ -49,8 +49,8 @@ func GroupRequest(gid shard.GID) []byte { return binary.AppendUvarint(NewRequest
 // whole request before it acts, because a malformed one is reported as refused.
 type Handler func(ctx context.Context, from string, r *wire.Reader, b []byte) ([]byte, error)
 
-// Serve runs a handler and returns the reply. status encodes its error.
-func Serve(ctx context.Context, from string, req []byte, h Handler, status func(error) (Code, string)) []byte {
+// Serve runs a handler and returns the reply.
+func Serve(ctx context.Context, from string, req []byte, h Handler) []byte {
 	r := wire.NewReader(req)
 	r.Version(callVersion, "peer request")
 	b, err := append(make([]byte, 0, replyRoom), callVersion, byte(CodeOK)), r.Err()
@@ -60,15 +60,15 @@ func Serve(ctx context.Context, from string, req []byte, h Handler, status func(
 	if err == nil {
 		return b
 	}
-	c, text := status(err)
+	c, text := Classify(err)
 	if errors.Is(err, wire.ErrMalformed) {
 		c = CodeRefused
 	}
 	return append([]byte{callVersion, byte(c)}, text[:min(len(text), maxText)]...)
 }
 
-// Body returns the body of a reply, or what toError makes of its status.
-func Body(reply []byte, toError func(Code, string) error) (*wire.Reader, error) {
+// Body returns the body of a reply, or the error that its status stands for.
+func Body(reply []byte) (*wire.Reader, error) {
 	r := wire.NewReader(reply)
 	r.Version(callVersion, "peer answer")
 	c := Code(r.Byte())
@@ -76,7 +76,7 @@ func Body(reply []byte, toError func(Code, string) error) (*wire.Reader, error) 
 		return nil, r.Err()
 	}
 	if c != CodeOK {
-		return nil, toError(c, string(r.Rest()))
+		return nil, Explain(c, string(r.Rest()))
 	}
 	return r, nil
 }

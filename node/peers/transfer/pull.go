@@ -143,7 +143,7 @@ func (x *Service) serveChunks(ctx context.Context, from string, req []byte, send
 			return nil, err
 		}
 		return machine.AppendChunks(b, chunks), nil
-	}, rpc.Classify))
+	}))
 }
 
 // Drop tells the leader of a group to forget its copies of shards.

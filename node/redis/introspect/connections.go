@@ -22,12 +22,6 @@ const (
 	maxListBytes = kv.MaxReply
 )
 
-// Network is the part of *transport.Transport that reaches the clients of other nodes.
-type Network interface {
-	Handle(k transport.Kind, h transport.Handler)
-	Ask(ctx context.Context, node string, k transport.Kind, req []byte) ([]byte, error)
-}
-
 // clientsCall carries the arguments of a command in onClients, and its reply.
 var clientsCall = peercall.New(transport.KindClients, peercall.Bytes, peercall.Bytes)
 

@@ -41,8 +41,8 @@ type Config struct {
 	Metrics       *Metrics
 	Broker        *pubsub.Broker
 	Tracking      *tracking.Table
-	Network       Network         // optional
-	Notifications *notify.Service // optional
+	Network       peercall.Network // optional
+	Notifications *notify.Service  // optional
 	Users         *acl.Table
 	StoredUsers   *users.Service // optional
 	MapReaders    *departure.Readers
