@@ -16,6 +16,7 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/node/peers/rpc"
 	"shardkv/node/router/delivery"
+	"shardkv/node/router/overload"
 )
 
 // If this fails, a leader that is merely slow does its work twice, and is taken for dead.
@@ -133,4 +134,44 @@ func TestProgressUnderOverload(t *testing.T) {
 			}
 		})
 	}
+}
+
+// If this fails, one hang-up makes every later connection wait before it is parsed, since each of them counts as another.
+func TestWaitInACrowdIsNoHangUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, newFake(), nil)
+		defer end(t, r)
+		var held, impatient, behind overload.Ticket
+		for _, ticket := range []*overload.Ticket{&held, &impatient, &behind} {
+			ticket.Add(2, overload.Writes, 2000)
+		}
+		gates := r.Gates()
+		gates.TryEnter(&held)
+		defer gates.Time(2, overload.Writes, time.Time{}).End(false) // The limit stays until this ends.
+		gates.NoteWait(2, overload.Writes, time.Second)
+		left, hangUp := context.WithCancel(t.Context())
+		hangUp()
+		impatient.SetCaller(left)
+		gates.Enter(left, &impatient)
+		impatient.Leave()
+		defer later(0, func() {
+			gates.Enter(t.Context(), &behind)
+			behind.Leave()
+		})()
+		<-time.After(time.Second)
+
+		c := r.Conn()
+		if !c.JoinCrowd() {
+			t.Fatal("a new connection does not wait")
+		}
+		time.AfterFunc(time.Second, held.Leave)
+		waiting, stop := context.WithCancel(t.Context())
+		c.AwaitCrowd(waiting)
+		stop()
+		expect(t, do(t, c, "SET "+key(1, "k")+" v"), "OK")
+		<-time.After(time.Minute - time.Second)
+		if warnings := gates.Warnings("a"); warnings != nil {
+			t.Errorf("a minute after the only hang-up: %q", warnings)
+		}
+	})
 }

@@ -132,3 +132,18 @@ func TestWritesWaitWhileOthersAdvance(t *testing.T) {
 }
 
 func pendingOf(bytes int64) *budget.Pool { return budget.New(budget.Limits{Commands: bytes}).Commands }
+
+// If this fails, a GET gets -OOM because a write of its pipeline has found no memory.
+func TestReadsGoOnWithoutMemoryForWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, newFake(), func(c *Config) { c.Pending = pendingOf(1 << 20) })
+		defer end(t, r)
+		if err := r.cfg.Pending.Lease(nil).Grow(t.Context(), 8<<20); err != nil {
+			t.Fatal(err)
+		}
+		c, k := r.Conn(), key(1, "k")
+		expect(t, do(t, c, "GET "+k, "SET "+k+" "+strings.Repeat("x", 900_000)), "nil", "-OOM")
+		c.EndPipeline()
+		expect(t, do(t, c, "SET "+k+" v"), "OK")
+	})
+}

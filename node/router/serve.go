@@ -40,7 +40,7 @@ func (c *Conn) serve(ctx context.Context, r request, way func(context.Context) e
 	budget.From(ctx).Observe(&c.ticket)
 	err := c.awaitTurn(ctx, r)
 	if err == nil && r.memory > 0 {
-		err = c.lanes.TakeMemory(r.memory, r.home, &c.ticket)
+		c.lanes.TakeMemory(r.memory, r.home, &c.ticket)
 	}
 	if err == nil {
 		c.served = true
@@ -63,6 +63,7 @@ func (c *Conn) serve(ctx context.Context, r request, way func(context.Context) e
 // up needs no turn, since it sends nothing.
 func (c *Conn) awaitTurn(ctx context.Context, r request) error {
 	gates, timeHasBegun := c.r.Gates(), r.timeout == 0
+	c.ticket.SetCaller(ctx)
 	if gates.TryEnter(&c.ticket) || timeHasBegun && c.deadline.Expired() {
 		return nil
 	}
@@ -108,6 +109,7 @@ func (c *Conn) JoinCrowd() bool { return !c.served && c.r.Gates().JoinCrowd(&c.t
 // AwaitCrowd waits for a turn, and leaves it to the connection's next request.
 func (c *Conn) AwaitCrowd(ctx context.Context) {
 	_ = c.serve(ctx, request{timeout: c.r.cfg.Timeout}, func(context.Context) error { return errKeepTurn })
+	c.ticket.SetCaller(context.Background()) // ctx ends with this wait.
 }
 
 // Gates returns what limits the work of this router's connections.

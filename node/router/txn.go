@@ -30,6 +30,7 @@ func (c *Conn) Run(ctx context.Context, req coordinator.Request, redirect bool) 
 		defer c.r.observe(1, time.Now())
 	}
 	if err := cmp.Or(c.r.checkSlots(req.Keys, redirect), c.PipelineErr()); err != nil {
+		c.ticket.Leave() // that of a refused way
 		return kv.Reply{}, err
 	}
 	began := false

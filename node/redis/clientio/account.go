@@ -70,6 +70,7 @@ func (a *Account) Grow(n int64, wait bool) bool {
 		ok = a.buffers.Grow(a.ctx, n) == nil
 		if ok && hasGivenUp(a.conn.output.raw) {
 			a.conn.Abort()
+			ok = false
 		}
 		a.active.Store(a.conn.pool.now())
 		defer a.reading.Store(reading)

@@ -23,10 +23,11 @@ func ageOf(raw syscall.RawConn) time.Duration {
 }
 
 // waitBeforeClose returns how long a client that has closed had waited for a reply, or 0 if that is unknown.
-// Its close is its last packet, unless it has acknowledged a reply since.
+// Its close is its last packet, unless it has acknowledged a reply or a keepalive probe since.
 func waitBeforeClose(raw syscall.RawConn) time.Duration {
 	info := tcpInfo(raw)
-	if info.State != unix.BPF_TCP_CLOSE_WAIT || info.Last_data_sent < info.Last_data_recv || info.Last_ack_recv > info.Last_data_recv {
+	probed := time.Duration(info.Last_data_recv)*time.Millisecond >= KeepAliveIdle
+	if info.State != unix.BPF_TCP_CLOSE_WAIT || probed || info.Last_data_sent < info.Last_data_recv || info.Last_ack_recv > info.Last_data_recv {
 		return 0
 	}
 	return time.Duration(info.Last_data_recv-info.Last_ack_recv) * time.Millisecond

@@ -75,7 +75,7 @@ func (s *session) InputEnded(gaveUp bool) {
 	if gaveUp {
 		s.hangUp()
 	}
-	if s.leaveCrowd != nil { // Its keys must become known.
+	if s.leaveCrowd != nil { // Later writes can wait for this batch only once it is parsed.
 		s.leaveCrowd()
 	}
 	if s.ended != nil {

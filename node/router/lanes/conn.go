@@ -31,6 +31,7 @@ type Conn struct {
 	pinned   *queue        // takes all writes, of a Conn that only fences
 	writes   *budget.Lease // of the present round
 	home     shard.ID      // of that lease; see TakeMemory
+	noMemory error         // likewise
 	floor    time.Time     // this connection's writes were all acknowledged by then
 }
 
@@ -87,6 +88,10 @@ func (c *Conn) begin(cmds []kv.Command, shards []shard.ID, opt Options) *roundSt
 		o := &r.ops[i]
 		o.Cmd = cmds[i]
 		o.Shard = shards[i]
+		if c.noMemory != nil && o.Cmd.IsWrite() {
+			o.Reply = kv.ErrorOf(c.noMemory).Reply()
+			continue
+		}
 		if opt.Redirect {
 			if moved, ok := c.set.cfg.Redirect(o.Cmd, shards[i], opt.ReadOnly); ok {
 				o.Reply = moved
@@ -228,6 +233,7 @@ func (c *Conn) refuseAll(s *segment.Segment) {
 func (c *Conn) end(r *roundState, replies []kv.Reply) {
 	r.client.Leave()
 	c.writes.Release()
+	c.noMemory = nil
 	r.call.Replies.Shrink(r.spare)
 	r.spare = 0
 	for i := range replies {

@@ -24,11 +24,11 @@ func (c *Conn) grow(l *budget.Lease, bytes int64) error {
 }
 
 // TakeMemory takes memory for the writes of the next round, until its end. The client is simply left
-// waiting while writes to the group of home get done, or many others do.
-func (c *Conn) TakeMemory(bytes int, home shard.ID, o budget.Observer) error {
+// waiting while writes to the group of home get done, or many others do. If they get none, that round refuses its writes.
+func (c *Conn) TakeMemory(bytes int, home shard.ID, o budget.Observer) {
 	c.home = home
 	if bytes < LargeWrite && c.writes.TryGrow(int64(bytes)) { // A large one must not go ahead of its like.
-		return nil
+		return
 	}
 	const many = 8
 	c.writes.Observe(o)
@@ -36,7 +36,7 @@ func (c *Conn) TakeMemory(bytes int, home shard.ID, o budget.Observer) error {
 	timed := c.deadline.Context()
 	defer c.deadline.Resume(timed)
 	ctx := deadline.WhileAdvancing(timed, func() uint64 { return own.written.Load() + c.set.written.Load()/many })
-	return c.writes.Grow(ctx, int64(bytes))
+	c.noMemory = c.writes.Grow(ctx, int64(bytes))
 }
 
 // readLarge sends the large reads that were resubmitted, one at a time. What is set aside

@@ -14,6 +14,13 @@ func (c *Conn) RunWide(cmds []kv.Command, shards []shard.ID, replies []kv.Reply)
 	r.class |= wideClass
 	r.wide = shards
 	r.allocate(len(cmds))
+	if c.noMemory != nil {
+		for i := range r.ops {
+			r.ops[i].Reply = kv.ErrorOf(c.noMemory).Reply()
+		}
+		c.complete(r, replies, false)
+		return
+	}
 	r.segs = r.segs[:1]
 	s := &r.segs[0]
 	*s = segment.Segment{Shard: shards[0], Write: true, Ops: make([]*segment.Op, 0, len(cmds))}

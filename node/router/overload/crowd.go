@@ -9,7 +9,6 @@ import "time"
 // hangUp is the share of the last request whose client has hung up at an overloaded gate.
 type hangUp struct {
 	share share
-	kind  Kind
 	at    time.Time
 }
 
@@ -19,16 +18,16 @@ func (c *Controller) JoinCrowd(t *Ticket) bool {
 	if last == nil || len(t.shares) > 0 || time.Since(last.at) > c.timeout || last.share.size.queued.Load() == 0 {
 		return false
 	}
-	t.Kind = last.kind
-	t.Add(last.share.key.group, last.share.key.class, int(last.share.weight))
+	t.Kind = unparsed
+	t.shares = append(t.shares, last.share)
 	return true
 }
 
 // noteHangUp says that the client of a share has left, before or after its admission.
-func (c *Controller) noteHangUp(s *share, kind Kind) {
+func (c *Controller) noteHangUp(s *share) {
 	s.gate.noteHangUp(s.waiter)
 	if s.gate.overloaded() {
 		c.hangUps.note(s.key.group)
-		c.lastHangUp.Store(&hangUp{*s, kind, time.Now()})
+		c.lastHangUp.Store(&hangUp{share{key: s.key, weight: s.weight, size: s.size}, time.Now()})
 	}
 }

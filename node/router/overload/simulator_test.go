@@ -225,6 +225,7 @@ type crowd struct {
 	kind      Kind
 	weight    int
 	parts     int           // the requests of a pipeline
+	passes    int           // of a message through the run queue
 	patience  time.Duration // of its clients, or 0
 	oneFlight bool
 
@@ -239,7 +240,7 @@ func (w *world) start(d directive) *crowd {
 	class, _ := d.option("class")
 	kind, _ := d.option("kind")
 	c := &crowd{
-		w: w, groups: d.groups(), weight: d.number("weight", 100), parts: d.number("parts", 1), patience: d.ms("timeout"), oneFlight: d.number("flights", 0) == 1,
+		w: w, groups: d.groups(), weight: d.number("weight", 100), parts: d.number("parts", 1), passes: d.number("passes", 0), patience: d.ms("timeout"), oneFlight: d.number("flights", 0) == 1,
 		class: map[string]Class{"": Writes, "reads": Reads, "cache": WritesToCache(0)}[class],
 		kind:  map[string]Kind{"large": LargeWrite, "forwarded": Forwarded}[kind],
 		lock:  d.ms("lock"), memory: d.ms("memory"), processor: d.ms("processor"), cost: d.ms("cost"),
@@ -285,6 +286,7 @@ func (c *crowd) request(ctx context.Context, begun bool) bool {
 	for _, gid := range c.groups {
 		ticket.Add(gid, c.class, c.weight)
 	}
+	ticket.SetCaller(ctx)
 	defer ticket.Leave()
 
 	arrived := time.Now()
@@ -333,6 +335,9 @@ func (c *crowd) send() {
 	for _, gid := range c.groups {
 		messages.Go(func() {
 			timing := w.gates.Time(gid, c.class, queuedAt)
+			for range c.passes {
+				w.gates.yield()
+			}
 			w.groups[gid].answer(w.ctx, c.cost)
 			timing.End(true)
 		})

@@ -20,6 +20,8 @@ const (
 	LargeWrite
 	// Forwarded comes from another node, which would soon give it up in doubt. It goes back there after ForwardedWait.
 	Forwarded
+	// unparsed waits for one timeout, and then goes on to be parsed; see crowd.go.
+	unparsed
 )
 
 // ForwardedWait returns how long a Forwarded request waits. The others look at their gate so often.
@@ -32,7 +34,7 @@ type Ticket struct {
 
 	shares  []share
 	entered int             // so many shares have passed their gate
-	caller  context.Context // of a request that has waited
+	caller  context.Context // see SetCaller
 }
 
 // share is a request's part in one gate.
@@ -68,7 +70,9 @@ func (c *Controller) TryEnter(t *Ticket) bool {
 	for ; t.entered < len(t.shares); t.entered++ {
 		s := &t.shares[t.entered]
 		s.gate = c.gate(s.key)
-		s.size = &s.gate.sizes[sizeOf(s.weight, t.Kind)]
+		if s.size == nil {
+			s.size = &s.gate.sizes[sizeOf(s.weight, t.Kind)]
+		}
 		if !s.gate.tryEnter(s.size, s.weight) {
 			return false
 		}
@@ -77,16 +81,15 @@ func (c *Controller) TryEnter(t *Ticket) bool {
 }
 
 // Enter waits for the request's turn in its other groups. If one refuses it, or ctx ends first, Enter returns
-// that group. The cancellation of ctx counts as a hang-up until Leave, which must follow in any case.
+// that group. Leave must follow in any case.
 func (c *Controller) Enter(ctx context.Context, t *Ticket) (refusedBy shard.GID, ok bool) {
-	t.caller = ctx
 	for began := time.Now(); !c.TryEnter(t); t.entered++ {
 		s := &t.shares[t.entered]
 		s.waiter = s.gate.join(s.size, s.weight, t.Begun || t.entered > 0)
 		if c.await(ctx, s, t.Kind, began) {
 			continue
 		}
-		if ctx.Err() == nil && t.Kind != Forwarded {
+		if ctx.Err() == nil && (t.Kind == Ordinary || t.Kind == LargeWrite) {
 			c.refusals.note(s.key.group)
 		}
 		return s.key.group, false
@@ -100,14 +103,18 @@ func (c *Controller) await(ctx context.Context, s *share, kind Kind, began time.
 		switch {
 		case ctx.Err() != nil, kind == Forwarded:
 			return s.gate.withdraw(s.waiter, false)
-		case kind == Ordinary && waited > c.timeout/2 && !s.gate.overloaded(): // Its periods are too long to raise the limit in time.
+		case kind == Ordinary && waited > c.timeout/2 && !s.gate.overloaded():
+			// The limit grows only as answers arrive, which for a slow group takes longer than a request can wait.
 			return s.gate.withdraw(s.waiter, true)
-		case kind == Ordinary && waited >= c.timeout, waited >= deadline.MaxTimeouts*c.timeout:
+		case kind != LargeWrite && waited >= c.timeout, waited >= deadline.MaxTimeouts*c.timeout:
 			return s.gate.withdraw(s.waiter, false)
 		}
 	}
 	return true
 }
+
+// SetCaller names the context whose cancellation means that the client has hung up. It changes when a request leaves its turn to the next.
+func (t *Ticket) SetCaller(ctx context.Context) { t.caller = ctx }
 
 // BeginWait implements budget.Observer. A request that waits for memory sends no slow messages, and all its like would
 // be let in until they run out of time for it. So the gates time that wait as they do a message.
@@ -127,11 +134,10 @@ func (t *Ticket) BeginWait() (end func()) {
 
 // Leave ends a request, and empties the Ticket for the next.
 func (t *Ticket) Leave() {
-	hungUp := t.caller != nil && t.caller.Err() == context.Canceled
 	for i := range t.shares {
 		s := &t.shares[i]
-		if hungUp && s.waiter != nil {
-			s.gate.controller.noteHangUp(s, t.Kind)
+		if s.waiter != nil && t.caller != nil && t.caller.Err() == context.Canceled {
+			s.gate.controller.noteHangUp(s)
 		}
 		if i < t.entered {
 			s.gate.leave(s.size, s.weight)
