@@ -131,7 +131,9 @@ func (in *interpreter) execute(t *lua.Thread) kv.Reply {
 	if fetched || took > stall {
 		t.Extend(took)
 	}
-	if !fetched {
+	if fetched {
+		in.began = in.began.Add(took)
+	} else {
 		in.spend(int(took / stepTime)) // It may have computed all that time.
 	}
 	in.stopIfTold()

@@ -9,6 +9,7 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/txn"
+	"shardkv/internal/version"
 	"shardkv/node/local/budget"
 	"shardkv/node/router/walkscope"
 )
@@ -19,9 +20,11 @@ import (
 // each page counts as progress of its transaction, and repeated walks share one listing.
 
 const (
-	// Writers wait for an attempt's holds, so its body must end this soon after its first walk has
-	// begun. A longer client.timeout takes the place of this time.
+	// Writers wait for an attempt's holds, so its body must end this soon after its first hold was
+	// granted. A longer client.timeout takes the place of this time.
 	walkTime = 5 * time.Second
+	// Before version.CheckedWalks, no writer waits.
+	unheldWalkTime = 40 * time.Second
 
 	maxListingBytes = 64 << 20 // of the listings of one attempt
 	nameMemory      = 32       // of a key in a listing, beside its bytes
@@ -33,7 +36,7 @@ type walks struct {
 	within    walkscope.Shards // of the command at hand; see asMaster
 	earlier   map[kv.Key]bool  // see coordinator.Tx.EarlierWrites
 	pages     int
-	began     time.Time          // of the first
+	began     time.Time          // when the first hold was granted
 	listings  map[uint8]*listing // by database
 	memory    int64              // of all listings
 	lastCount *keyCount
@@ -61,7 +64,6 @@ func walking(handler func(*scope, [][]byte) kv.Reply) func(*scope, [][]byte) kv.
 			return s.fail(txn.ErrStandby)
 		}
 		if s.tx != nil && s.walks.began.IsZero() {
-			s.walks.began = time.Now()
 			s.walks.earlier = s.tx.EarlierWrites()
 		}
 		return handler(s, args)
@@ -70,8 +72,14 @@ func walking(handler func(*scope, [][]byte) kv.Reply) func(*scope, [][]byte) kv.
 
 // checkWalkTime returns an error once an attempt that has walked is out of time.
 func (s *scope) checkWalkTime() error {
+	if s.walks.began.IsZero() {
+		return nil
+	}
 	limit := max(walkTime, 2*s.conn.config.ScriptTimeout)
-	if s.walks.began.IsZero() || time.Since(s.walks.began) <= limit {
+	if s.conn.config.ClusterVersion() < version.CheckedWalks {
+		limit = max(limit, unheldWalkTime)
+	}
+	if time.Since(s.walks.began) <= limit {
 		return nil
 	}
 	return fmt.Errorf("ERR a script or transaction must end within %v of its first search of the keys, and nothing was written: use SCAN outside it, or raise client.timeout", limit)
@@ -118,6 +126,9 @@ func (s *scope) keysUsed() int { return s.tx.KeysUsed() + s.walks.pages }
 func (s *scope) holdKeys(dbs kv.DBSet, pattern string) bool {
 	if s.tx != nil && s.alive() {
 		s.err = s.tx.Hold(dbs, cmp.Or(pattern, "*"))
+		if s.walks.began.IsZero() {
+			s.walks.began = time.Now()
+		}
 	}
 	return s.err == nil
 }
