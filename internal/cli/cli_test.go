@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/tooling/apitest"
 	"shardkv/node/api"
-	"shardkv/node/api/apitest"
 )
 
 // newWorld is a cluster for one test in this process.

@@ -16,11 +16,11 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/tooling/apitest"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/node"
 	"shardkv/node/access/acl"
 	"shardkv/node/api"
-	"shardkv/node/api/apitest"
 	"shardkv/node/config"
 
 	"github.com/prometheus/client_golang/prometheus"

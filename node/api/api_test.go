@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/tooling/apitest"
 	"shardkv/node/access/acl"
 	"shardkv/node/api"
-	"shardkv/node/api/apitest"
 
 	"github.com/prometheus/client_golang/prometheus"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"shardkv/internal/tooling/apitest"
 	"shardkv/node/api"
-	"shardkv/node/api/apitest"
 )
 
 // TestDiagnose: what a person reads first, for each thing that can be wrong.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"shardkv/node/api/apitest"
+	"shardkv/internal/tooling/apitest"
 )
 
 // FuzzQuery: whatever the query, the answer is JSON with 200, or one error.

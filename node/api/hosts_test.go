@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"shardkv/node/api/apitest"
+	"shardkv/internal/tooling/apitest"
 )
 
 type namedCluster struct{ *apitest.Cluster }

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"shardkv/internal/tooling/apitest"
 	"shardkv/node/access/acl"
 	"shardkv/node/api"
-	"shardkv/node/api/apitest"
 )
 
 // busy is a cluster with traffic on shard 0, which moves from group 2 to group 1.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/apitest"
 	"shardkv/node/api"
-	"shardkv/node/api/apitest"
 )
 
 const largeGroups, shardsPerGroup = 16, shard.MaxShards / 16
