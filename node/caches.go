@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 
 	"shardkv/group"
 	"shardkv/node/ops/caches"
@@ -25,4 +26,9 @@ func (n *Node) groupReplicas() (open []*group.Group) {
 		}
 	}
 	return open
+}
+
+// ledGroups returns those that lead and serve.
+func (n *Node) ledGroups() []*group.Group {
+	return slices.DeleteFunc(n.groupReplicas(), func(g *group.Group) bool { return !g.Raft().Ready })
 }

@@ -104,11 +104,9 @@ func (n *Node) logTimes() (latest logtime.Latest, applied bool) {
 
 // logTimeProblems names the groups led here whose log time is far ahead.
 func (n *Node) logTimeProblems() (lines []string) {
-	for _, gid := range n.replicas.Roles().Groups {
-		if g := n.replicas.Group(gid); g != nil && g.Raft().Ready {
-			_, view, _ := g.Published()
-			lines = append(lines, n.clocks.Problems(gid, n.steady.Offset().ToWall(view.Clock()))...)
-		}
+	for _, g := range n.ledGroups() {
+		_, view, _ := g.Published()
+		lines = append(lines, n.clocks.Problems(g.GID(), n.steady.Offset().ToWall(view.Clock()))...)
 	}
 	return lines
 }

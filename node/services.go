@@ -45,14 +45,12 @@ func (n *Node) openUpgrade(context.Context) error {
 // ledVersions returns the cluster version in the log of each Raft group that this node leads.
 func (n *Node) ledVersions() map[uint32]version.Cluster {
 	led := map[uint32]version.Cluster{}
-	if c, ok := (local{n}).Ctrler(); ok && c.Status().Ready {
+	if c := n.replicas.Ctrler(); c != nil && c.Status().Ready {
 		led[0] = c.State().Version()
 	}
-	for _, gid := range n.replicas.Roles().Groups {
-		if g, ok := (local{n}).Group(gid); ok && g.Raft().Ready {
-			_, view, _ := g.Published()
-			led[uint32(gid)] = view.Version()
-		}
+	for _, g := range n.ledGroups() {
+		_, view, _ := g.Published()
+		led[uint32(g.GID())] = view.Version()
 	}
 	return led
 }
@@ -168,11 +166,7 @@ func (c cluster) Status(ctx context.Context) api.Status {
 
 // ledRecords returns the intents and decisions of the shards that this node leads.
 func (n *Node) ledRecords() (records []*txn.Record) {
-	for _, gid := range n.replicas.Roles().Groups {
-		g := n.replicas.Group(gid)
-		if g == nil || !g.Raft().Ready {
-			continue
-		}
+	for _, g := range n.ledGroups() {
 		_, view, _ := g.Published()
 		for _, rec := range view.Transactions().All() {
 			if view.Shard(rec.Shard).Status.Serves() {

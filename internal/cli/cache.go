@@ -47,14 +47,7 @@ func (c *command) cache() *ucli.Command {
 			Action: func(ctx context.Context, cmd *ucli.Command) error {
 				return c.changeCache(ctx, cmd, adminapi.PathCacheUnset, adminapi.CacheRequest{})
 			},
-		}, {
-			Name:   "list",
-			Usage:  "each cache's size, use, evictions and hit rate",
-			Before: arity(0, 0),
-			Action: func(ctx context.Context, cmd *ucli.Command) error {
-				return explainOldNode(ctx, cmd, show(c, ctx, cmd, adminapi.PathCaches, nil, cachesText, new([]adminapi.Cache)))
-			},
-		}},
+		}, listing(c, "list", "each cache's size, use, evictions and hit rate", adminapi.PathCaches, cachesText)},
 	}
 }
 
@@ -81,7 +74,7 @@ func (c *command) changeCache(ctx context.Context, cmd *ucli.Command, path strin
 		return usagef("%.40q is not a database: want 0 to %d", cmd.Args().First(), kv.Databases-1)
 	}
 	request.DB = &db
-	return post(c, ctx, cmd, path, request, func(done adminapi.CacheChanged) (string, []string) {
+	return post(c, ctx, cmd, path, request, orderTimeout, func(done adminapi.CacheChanged) (string, []string) {
 		if done.Size == 0 {
 			return fmt.Sprintf("database %d evicts nothing\n", db), done.Warnings
 		}

@@ -303,19 +303,19 @@ func show[T any](c *command, ctx context.Context, cmd *ucli.Command, path string
 	return c.print(text(*v))
 }
 
-// orderTimeout bounds the wait for the answer to a post.
+// orderTimeout bounds the wait for the answer to an order that a node carries out at once.
 const orderTimeout = 20 * time.Second
 
 // post sends an order and prints its answer. text also returns the warnings in that.
-func post[T any](c *command, ctx context.Context, cmd *ucli.Command, path string, request any, text func(T) (string, []string)) error {
+func post[T any](c *command, ctx context.Context, cmd *ucli.Command, path string, request any, within time.Duration, text func(T) (string, []string)) error {
 	cl, raw, err := globalFlags(ctx, cmd)
 	if err != nil {
 		return err
 	}
 	var answer T
-	body, err := cl.do(ctx, http.MethodPost, path, nil, request, orderTimeout, &answer)
+	body, err := cl.do(ctx, http.MethodPost, path, nil, request, within, &answer)
 	if err != nil {
-		return explainOldNode(ctx, cmd, err)
+		return err
 	}
 	result, warnings := text(answer)
 	if c.warn(warnings); raw {

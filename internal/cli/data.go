@@ -2,12 +2,11 @@ package cli
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"time"
-	"unicode/utf8"
 
+	"shardkv/internal/diag"
 	"shardkv/node/api"
 
 	ucli "github.com/urfave/cli/v3"
@@ -36,7 +35,7 @@ func (c *command) get() *ucli.Command {
 			case r.data == nil:
 				return fmt.Errorf("there is no key %s", readable(clip(key)))
 			case raw:
-				return c.printJSON(valueJSON(key, r.data))
+				return c.printJSON(value{Key: key, Value: string(r.data), ValueBase64: diag.Base64(string(r.data))})
 			case cmd.Bool("raw"):
 				return c.print(string(r.data))
 			}
@@ -50,14 +49,6 @@ type value struct {
 	Key         string `json:"key"`
 	Value       string `json:"value"`
 	ValueBase64 string `json:"value_base64,omitempty"`
-}
-
-func valueJSON(key string, data []byte) value {
-	v := value{Key: key, Value: string(data)}
-	if !utf8.Valid(data) {
-		v.ValueBase64 = base64.StdEncoding.EncodeToString(data)
-	}
-	return v
 }
 
 func (c *command) set() *ucli.Command {

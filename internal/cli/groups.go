@@ -12,7 +12,7 @@ import (
 )
 
 func (c *command) groups() *ucli.Command {
-	return listing(c, "groups", "the groups: leader, shards by state, size, replicas", "/v1/groups", func(g []api.Group) string { return groupsText(g) })
+	return listing(c, "groups", "the groups: leader, shards by state, size, replicas", "/v1/groups", groupsText)
 }
 
 // listing is a command without arguments that prints one table.

@@ -20,7 +20,7 @@ func (c *command) hotkeys() *ucli.Command {
 	return &ucli.Command{
 		Name:   "hotkeys",
 		Usage:  "the busiest keys of the last seconds, and moves that would even out the load",
-		Flags:  []ucli.Flag{&ucli.IntFlag{Name: "count", Usage: "list up to `N` keys", Value: api.DefaultHotKeys}},
+		Flags:  []ucli.Flag{countFlag(api.DefaultHotKeys, "keys")},
 		Before: arity(0, 0),
 		Action: func(ctx context.Context, cmd *ucli.Command) error {
 			count := cmd.Int("count")

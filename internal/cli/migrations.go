@@ -30,7 +30,7 @@ func (c *command) migrations() *ucli.Command {
 		Usage:  "end the moves that have not frozen; their shards stay where they are",
 		Before: arity(0, 0),
 		Action: func(ctx context.Context, cmd *ucli.Command) error {
-			return post(c, ctx, cmd, "/v1/migrations/cancel", nil, func(done api.Changed) (string, []string) { return cancelledText(done), done.Warnings })
+			return post(c, ctx, cmd, "/v1/migrations/cancel", nil, orderTimeout, func(done api.Changed) (string, []string) { return cancelledText(done), done.Warnings })
 		},
 	}}
 	return cmd

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"net/http"
 	"strings"
 
 	"shardkv/node/api"
@@ -22,20 +21,9 @@ func (c *command) node() *ucli.Command {
 				if from, addr := addrSetting(cmd); strings.Contains(addr, ",") {
 					return usagef("%s %s: want only the address of the node that is to leave", from, clip(addr))
 				}
-				cl, raw, err := globalFlags(ctx, cmd)
-				if err != nil {
-					return err
-				}
-				var left api.HasLeft
-				body, err := cl.do(ctx, http.MethodPost, "/v1/node/leave", nil, nil, api.LeaveBudget+answerTimeout, &left)
-				if err != nil {
-					return err
-				}
-				c.warn(left.Warnings)
-				if raw {
-					return c.print(string(body))
-				}
-				return c.print(left.Node + " has left the cluster for good\n")
+				return post(c, ctx, cmd, "/v1/node/leave", nil, api.LeaveBudget+answerTimeout, func(left api.HasLeft) (string, []string) {
+					return left.Node + " has left the cluster for good\n", left.Warnings
+				})
 			},
 		}, {
 			Name:      "remove",
@@ -48,19 +36,8 @@ func (c *command) node() *ucli.Command {
 }
 
 func (c *command) removeNode(ctx context.Context, cmd *ucli.Command) error {
-	cl, raw, err := globalFlags(ctx, cmd)
-	if err != nil {
-		return err
-	}
-	var removed api.Removed
 	request := api.RemoveRequest{Node: cmd.Args().First()}
-	body, err := cl.do(ctx, http.MethodPost, "/v1/node/remove", nil, request, api.LeaveBudget+answerTimeout, &removed)
-	if err != nil {
-		return explainOldNode(ctx, cmd, err)
-	}
-	c.warn(removed.Warnings)
-	if raw {
-		return c.print(string(body))
-	}
-	return c.print(removed.Node + " has been removed from the cluster for good\n")
+	return post(c, ctx, cmd, "/v1/node/remove", request, api.LeaveBudget+answerTimeout, func(removed api.Removed) (string, []string) {
+		return removed.Node + " has been removed from the cluster for good\n", removed.Warnings
+	})
 }

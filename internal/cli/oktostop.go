@@ -48,7 +48,7 @@ func (c *command) okToStop(ctx context.Context, cmd *ucli.Command) error {
 	defer cancel()
 	answer, err := cl.askPermit(ctx, cmd.Args().First())
 	if err != nil {
-		return explainOldNode(ctx, cmd, err)
+		return err
 	}
 	log := changeLog{out: c.stderr}
 	for !answer.OK && !answer.Permanent && cmd.Bool("wait") {

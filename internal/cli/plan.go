@@ -22,7 +22,7 @@ const drainPoll = 500 * time.Millisecond
 func (c *command) rebalance() *ucli.Command {
 	order := func(name, usage, result string) *ucli.Command {
 		return &ucli.Command{Name: name, Usage: usage, Before: arity(0, 0), Action: func(ctx context.Context, cmd *ucli.Command) error {
-			return post(c, ctx, cmd, "/v1/rebalance/"+name, nil, func(adminapi.Rebalance) (string, []string) { return result + "\n", nil })
+			return post(c, ctx, cmd, "/v1/rebalance/"+name, nil, orderTimeout, func(adminapi.Rebalance) (string, []string) { return result + "\n", nil })
 		}}
 	}
 	return &ucli.Command{
@@ -77,7 +77,7 @@ func (c *command) drain(ctx context.Context, cmd *ucli.Command) error {
 		_, _ = w.status(ctx) // An empty node leaves at once, so learn of the others first.
 	}
 	var answer adminapi.Drain
-	err = post(c, ctx, cmd, "/v1/node/drain", request, func(d adminapi.Drain) (string, []string) {
+	err = post(c, ctx, cmd, "/v1/node/drain", request, orderTimeout, func(d adminapi.Drain) (string, []string) {
 		switch answer = d; {
 		case d.Left:
 			return d.Node + " has left the cluster already\n", nil

@@ -62,15 +62,10 @@ func TestDrainCancel(t *testing.T) {
 		answer string
 		status int
 	}{
-		"d is not being drained":       {http.StatusOK, `{"node":"d","warnings":["d is not being drained"]}`, 0},
-		"a runs the old release 0.6.0": {http.StatusBadRequest, `{"error":"json: unknown field \"cancel\""}`, 1},
-		"name a node":                  {http.StatusBadRequest, `{"error":"name a node"}`, 1},
+		"d is not being drained": {http.StatusOK, `{"node":"d","warnings":["d is not being drained"]}`, 0},
+		"name a node":            {http.StatusBadRequest, `{"error":"name a node"}`, 1},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/v1/node" {
-				json.NewEncoder(w).Encode(api.Node{Name: "a", Version: "0.6.0"})
-				return
-			}
 			w.WriteHeader(c.code)
 			io.WriteString(w, c.answer)
 		}))

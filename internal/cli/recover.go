@@ -89,7 +89,7 @@ func (c *command) recover(ctx context.Context, cmd *ucli.Command, path string, a
 	if errors.Is(err, errLost) {
 		return fmt.Errorf("%w; it is safe to run the command again", err)
 	} else if err != nil {
-		return explainOldNode(ctx, cmd, err)
+		return err
 	}
 	c.warn(r.Warnings)
 	if !raw {

@@ -12,6 +12,7 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/node/config"
+	"shardkv/node/local/hostnet"
 )
 
 const (
@@ -61,10 +62,9 @@ func awaitNames(ctx context.Context, c config.Config, lookup func(context.Contex
 }
 
 func hostAddresses() (ips []string) {
-	addrs, _ := net.InterfaceAddrs() // Without the list, no address counts as new.
-	for _, a := range addrs {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().IsGlobalUnicast() {
-			ips = append(ips, prefix.Addr().String())
+	for _, ip := range hostnet.OwnIPs() {
+		if ip.IsGlobalUnicast() {
+			ips = append(ips, ip.String())
 		}
 	}
 	return ips

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"fmt"
 	"net/url"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"shardkv/internal/adminapi"
+	"shardkv/internal/diag"
 	"shardkv/internal/kv"
 	"shardkv/node/api"
 
@@ -138,10 +138,7 @@ const tornAdvice = "remove each with DEL, then write it again or take it from a 
 func tornText(torn adminapi.Torn) string {
 	var b strings.Builder
 	for _, k := range torn.Keys {
-		key, remedy := kv.Key{DB: kv.DBOf(int(k.DB)), Name: k.Key}, "DEL"
-		if name, _ := base64.StdEncoding.DecodeString(k.KeyBase64); len(name) > 0 {
-			key.Name = string(name)
-		}
+		key, remedy := kv.Key{DB: kv.DBOf(int(k.DB)), Name: diag.Raw(k.Key, k.KeyBase64)}, "DEL"
 		if k.DB == kv.FunctionDB && k.Key == kv.FunctionKey {
 			remedy = "FUNCTION FLUSH"
 		}

@@ -167,10 +167,7 @@ func ofGroups(word string, gids []int) string {
 }
 
 func numberOf(gid string) int {
-	n, err := strconv.Atoi(gid)
-	if err != nil {
-		return 0 // no node writes such a gid; any order will do
-	}
+	n, _ := strconv.Atoi(gid) // Nodes write only numbers.
 	return n
 }
 

@@ -317,7 +317,4 @@ func TestEndpoint(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Errorf("second close: %v", err)
 	}
-	if _, err := api.Open(t.Context(), api.Options{}); err == nil || !strings.Contains(err.Error(), "without Cluster") {
-		t.Errorf("empty options: %v", err)
-	}
 }

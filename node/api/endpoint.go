@@ -38,17 +38,6 @@ type Options struct {
 	Caches      cacheService // nil: no routes for caches
 }
 
-// check reports everything that is missing at once.
-func (o Options) check() error {
-	var errs []error
-	for what, missing := range map[string]bool{"Cluster": o.Cluster == nil, "Metrics": o.Metrics == nil, "Log": o.Log == nil} {
-		if missing {
-			errs = append(errs, fmt.Errorf("api: options without %s", what))
-		}
-	}
-	return errors.Join(errs...)
-}
-
 // Bounds of a connection.
 const (
 	maxConns      = 1024      // others wait in the listen queue of the kernel
@@ -71,9 +60,6 @@ type Endpoint struct {
 
 // Open listens and serves. ctx is the parent of every request's context.
 func Open(ctx context.Context, o Options) (*Endpoint, error) {
-	if err := o.check(); err != nil {
-		return nil, err
-	}
 	l, err := sockets.Listen(ctx, new(net.ListenConfig), o.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("http: %w", err)

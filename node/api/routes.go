@@ -3,7 +3,6 @@ package api
 import (
 	"bufio"
 	"crypto/rand"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"io"
@@ -12,9 +11,9 @@ import (
 	"reflect"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"shardkv/internal/adminapi"
+	"shardkv/internal/diag"
 	"shardkv/node/access/acl"
 	"shardkv/node/access/rights"
 )
@@ -102,9 +101,8 @@ func (s service) locate(r *http.Request, q url.Values) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.Key = key; !utf8.ValidString(key) {
-		l.KeyBase64 = base64.StdEncoding.EncodeToString([]byte(key))
-	}
+	l.Key = key
+	l.KeyBase64 = diag.Base64(key)
 	return l, nil
 }
 
@@ -124,9 +122,7 @@ func (s service) verify(r *http.Request, _ url.Values) (any, error) {
 // shownKeys returns the keys that a user may list, with names that survive JSON.
 func shownKeys(u *acl.User, keys []adminapi.TornKey) (shown []adminapi.TornKey) {
 	for _, k := range keys {
-		if !utf8.ValidString(k.Key) {
-			k.KeyBase64 = base64.StdEncoding.EncodeToString([]byte(k.Key))
-		}
+		k.KeyBase64 = diag.Base64(k.Key)
 		if rights.SeesName(u, int(k.DB), k.Key) {
 			shown = append(shown, k)
 		}

@@ -2,13 +2,11 @@ package api
 
 import (
 	"context"
-	"encoding/base64"
 	"net/http"
 	"net/url"
-	"strconv"
 	"sync"
-	"unicode/utf8"
 
+	"shardkv/internal/diag"
 	"shardkv/node/access/rights"
 )
 
@@ -91,9 +89,7 @@ func (s service) measure(ctx context.Context, count int, history bool) Traffic {
 	keys := []HotKey{}
 	for _, k := range t.Keys {
 		if len(keys) < count && rights.SeesName(userOf(ctx), k.DB, k.Key) {
-			if !utf8.ValidString(k.Key) {
-				k.KeyBase64 = base64.StdEncoding.EncodeToString([]byte(k.Key))
-			}
+			k.KeyBase64 = diag.Base64(k.Key)
 			keys = append(keys, k)
 		}
 	}
@@ -103,12 +99,10 @@ func (s service) measure(ctx context.Context, count int, history bool) Traffic {
 
 // traffic returns a handler that answers with a part of the traffic.
 func (s service) traffic(pick func(Traffic) any) func(*http.Request, url.Values) (any, error) {
-	return func(r *http.Request, q url.Values) (_ any, err error) {
-		count := DefaultHotKeys
-		if q.Has("count") {
-			if count, err = strconv.Atoi(q.Get("count")); err != nil || count < 1 || count > MaxHotKeys {
-				return nil, Invalid("%.40q is not a count: want 1 to %d", q.Get("count"), MaxHotKeys)
-			}
+	return func(r *http.Request, q url.Values) (any, error) {
+		count, err := intParam(q, "count", DefaultHotKeys, 1, MaxHotKeys)
+		if err != nil {
+			return nil, err
 		}
 		return pick(s.measure(r.Context(), count, false)), nil
 	}

@@ -33,13 +33,9 @@ type Host struct {
 func ThisHost() Host {
 	name, _ := os.Hostname() // without one, the file must name the node
 	h := Host{Name: name, Env: environment(), bridges: hostnet.Bridges(), sources: hostnet.Sources}
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		return h // then a wildcard needs an advertise address, and is told so
-	}
-	for _, a := range addrs {
-		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsPrivate() {
-			h.Private = append(h.Private, p.Addr().Unmap())
+	for _, ip := range hostnet.OwnIPs() {
+		if ip.IsPrivate() {
+			h.Private = append(h.Private, ip)
 		}
 	}
 	return h

@@ -77,14 +77,6 @@ func maxReplicas(c *Config, v any) string {
 	return count(func(c *Config) *int { return &c.Roles.MaxReplicas })(c, v)
 }
 
-// minGroups refuses 0, which in a Config stands for the default.
-func minGroups(c *Config, v any) string {
-	if v == int64(0) {
-		return "0 is too few: want 1 or more"
-	}
-	return count(func(c *Config) *int { return &c.Cluster.MinGroups })(c, v)
-}
-
 func (j *judge) maxGroups(c Cluster) {
 	const key = "cluster.max_groups"
 	j.check(key, c.MaxGroups >= 0 && c.MaxGroups <= shard.MaxShards, "%d is out of range: want 1 to %d, or 0 for no limit", c.MaxGroups, shard.MaxShards)

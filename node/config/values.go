@@ -35,6 +35,7 @@ var (
 	text      = scalar("a string in quotes", func(s string) (string, error) { return s, nil })
 	password  = scalar("a string in quotes", func(s string) (Secret, error) { return Secret(s), nil })
 	count     = scalar("a whole number", func(n int64) (int, error) { return int(n), nil })
+	nonZero   = scalar("a whole number", parseNonZero)
 	boolean   = scalar("true or false", func(b bool) (bool, error) { return b, nil })
 	logLevel  = scalar("a string in quotes", ParseLogLevel)
 	gossipKey = scalar("a string in quotes", parseGossipKey)
@@ -143,12 +144,12 @@ func rebalanceAfter(c *Config, v any) string {
 	return ""
 }
 
-// maxClients refuses the 0 that stands for the default in a Config.
-func maxClients(c *Config, v any) string {
-	if v == int64(0) {
-		return "0 is too few: want 1 or more"
+// parseNonZero refuses the 0 that stands for the default in a Config.
+func parseNonZero(n int64) (int, error) {
+	if n == 0 {
+		return 0, errors.New("0 is too few: want 1 or more")
 	}
-	return count(func(c *Config) *int { return &c.Client.MaxClients })(c, v)
+	return int(n), nil
 }
 
 // onceWindow refuses the 0 that stands for the default in a Config.

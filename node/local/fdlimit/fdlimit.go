@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"shardkv/internal/base/wake"
 )
 
 const (
@@ -91,14 +93,7 @@ func (l *Limiter) SetClients(wanted int) {
 
 // Watch follows the number of open files until ctx ends.
 func (l *Limiter) Watch(ctx context.Context) {
-	tick := time.NewTicker(watchEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for wake.Sleep(ctx, watchEvery) {
 		l.mu.Lock()
 		l.adjust()
 		l.mu.Unlock()

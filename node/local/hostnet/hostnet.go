@@ -37,7 +37,8 @@ func ipsOf(addrs []net.Addr) (ips []netip.Addr) {
 	return ips
 }
 
-func ownIPs() []netip.Addr {
+// OwnIPs returns the addresses of this host's interfaces, or none if they cannot be listed.
+func OwnIPs() []netip.Addr {
 	addrs, _ := net.InterfaceAddrs()
 	return ipsOf(addrs)
 }
@@ -45,7 +46,7 @@ func ownIPs() []netip.Addr {
 // Sources returns the addresses from which this host reaches the seeds, which are host:port.
 // A seed that is an address of this host comes first.
 func Sources(seeds []string) (sources []netip.Addr) {
-	own := ownIPs()
+	own := OwnIPs()
 	for _, seed := range slices.Concat(resolve(seeds)...) {
 		if slices.Contains(own, seed) {
 			sources = slices.Insert(sources, 0, seed)
@@ -63,7 +64,7 @@ func Sources(seeds []string) (sources []netip.Addr) {
 
 // OwnSeeds returns the hosts of those seeds that resolve to this host, or to one of its aliases, as behind NAT.
 func OwnSeeds(seeds, aliases []string) (hosts []string) {
-	own := ownIPs()
+	own := OwnIPs()
 	isOwn := func(ip netip.Addr) bool {
 		return ip.IsLoopback() || slices.Contains(own, ip) || slices.Contains(aliases, ip.String())
 	}

@@ -36,7 +36,7 @@ type work struct {
 func (a *Service) gatherWork(ctx context.Context) (w work) {
 	var wg sync.WaitGroup
 	wg.Go(func() { w.plan = a.fetchPlan(ctx) })
-	wg.Go(func() { w.usage = a.gatherUsage(ctx) })
+	wg.Go(func() { w.usage = askAll(ctx, a, usageCall) })
 	w.held = a.gatherShards(ctx)
 	wg.Wait()
 	w.moves = a.migrations(w.held)

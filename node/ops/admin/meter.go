@@ -34,7 +34,7 @@ func (a *Service) Run(ctx context.Context) {
 	for wake.Sleep(ctx, rest+wake.Together(sampleEvery)) {
 		start := time.Now()
 		t := a.peers.Table()
-		if t.Leaders[0] == a.id.Node() && (copying(t, a.peers.Registry().Layout) || a.usage.rate(start).total() > 0) {
+		if t.Leaders[0] == a.id.Node() && (copying(t, a.peers.Registry().Layout) || a.copyRate(start).total() > 0) {
 			a.sample(ctx)
 		}
 		rest = min(sampleRest*time.Since(start), maxRest)
@@ -61,8 +61,8 @@ func (a *Service) sample(ctx context.Context) {
 	defer cancel()
 	now := time.Now()
 	left := a.gatherWork(ctx).bytesLeft(a.peers.Config(), a.peers.Name)
-	a.usage.shards.add(now, left.Shards)
-	a.usage.replicas.add(now, left.Replicas)
+	a.shardMeter.add(now, left.Shards)
+	a.replicaMeter.add(now, left.Replicas)
 }
 
 // meter keeps the recent samples of the bytes left.

@@ -47,21 +47,15 @@ type processState struct {
 	Serving bool // it has finished starting, and has not begun to stop
 }
 
-// Permits is a node's end of the calls behind `node ok-to-stop`. Package permit has the protocol.
-type Permits struct {
-	net     peercall.Network
-	ctrler  func() *ctrler.Replica // nil if none is open
-	started time.Time
-}
-
-// NewPermits has the node with the id self answer the others. wall is its clock in milliseconds.
-func NewPermits(self string, net peercall.Network, replica func() *ctrler.Replica, wall func() int64, serving func() bool) Permits {
-	p := Permits{net: peercall.WithLoopback(self, net), ctrler: replica, started: time.Now()}
+// ServePermits answers the calls behind `node ok-to-stop`. Package permit has the protocol.
+// wall is this node's clock in milliseconds.
+func (a *Service) ServePermits(replica func() *ctrler.Replica, wall func() int64, serving func() bool) {
+	a.ctrler = replica
 	id := rand.Uint64() | 1
-	processCall.Handle(p.net, func(context.Context, string, peercall.None) (processState, error) {
-		return processState{permit.Process{ID: id, Uptime: time.Since(p.started).Milliseconds()}, serving()}, nil
+	processCall.Handle(a.net, func(context.Context, string, peercall.None) (processState, error) {
+		return processState{permit.Process{ID: id, Uptime: time.Since(a.started).Milliseconds()}, serving()}, nil
 	})
-	readPermitsCall.Handle(p.net, func(ctx context.Context, _ string, _ peercall.None) (timedPermits, error) {
+	readPermitsCall.Handle(a.net, func(ctx context.Context, _ string, _ peercall.None) (timedPermits, error) {
 		c := replica()
 		if c == nil {
 			return timedPermits{}, errNoCtrlerLeader
@@ -69,14 +63,13 @@ func NewPermits(self string, net peercall.Network, replica func() *ctrler.Replic
 		table, err := c.Permits(ctx)
 		return timedPermits{table, wall()}, err
 	})
-	storePermitsCall.Handle(p.net, func(ctx context.Context, _ string, t permit.Table) (peercall.None, error) {
+	storePermitsCall.Handle(a.net, func(ctx context.Context, _ string, t permit.Table) (peercall.None, error) {
 		c := replica()
 		if c == nil {
 			return peercall.None{}, errNoCtrlerLeader
 		}
 		return peercall.None{}, c.StorePermits(ctx, t)
 	})
-	return p
 }
 
 // askCtrler calls the ctrler's leader once.
@@ -87,7 +80,7 @@ func askCtrler[Q, A any](ctx context.Context, a *Service, m peercall.Method[Q, A
 	}
 	ctx, cancel := context.WithTimeout(ctx, permitCallTimeout)
 	defer cancel()
-	return m.Ask(ctx, a.permits.net, leader, request)
+	return m.Ask(ctx, a.net, leader, request)
 }
 
 // OKToStop gives a node a permit to stop, or says why not. It may be repeated.
@@ -111,7 +104,7 @@ func (a *Service) tryPermit(ctx context.Context, name string) (answer adminapi.S
 	case ctx.Err() != nil:
 		answer.Reason = "the cluster did not answer in time"
 		return answer, true, nil
-	case name != a.cfg.Name && !ctrlerRuns && time.Since(a.permits.started) < meetTime:
+	case name != a.cfg.Name && !ctrlerRuns && time.Since(a.started) < meetTime:
 		answer.Reason = a.cfg.Name + " has just started, and has not met the other nodes yet"
 		return answer, false, nil
 	case name != a.cfg.Name && !a.isMember(name):
@@ -144,7 +137,7 @@ func (a *Service) tryPermit(ctx context.Context, name string) (answer adminapi.S
 // Otherwise a permit would seem to return when its node next falls behind.
 func (a *Service) PrunePermits(ctx context.Context) {
 	for wake.Sleep(ctx, wake.Together(pruneEvery)) {
-		c := a.permits.ctrler()
+		c := a.ctrler()
 		if c == nil || len(c.State().Permits().Permits) == 0 || !c.Status().Ready {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 
 	"sync/atomic"
 
-	"shardkv/internal/adminapi"
+	"shardkv/ctrler"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
 	"shardkv/node/api"
@@ -31,21 +31,25 @@ type Service struct {
 	cfg     config.Config
 	id      Identity
 	peers   *peers.Peers
+	net     peercall.Network // on which the node can also call itself
 	version func() version.Cluster
 
 	loggedNames func(context.Context) map[string]string // by node id; reads the ctrler's log
-	warnings    Warnings
-	checkKeys   func(ctx context.Context, node string, part share) (adminapi.Torn, error)
 	planner     Planner
-	usage       Usage
-	permits     Permits
+	ctrler      func() *ctrler.Replica // nil if none is open
+	started     time.Time
+
+	shardMeter, replicaMeter meter // how fast the plan's data is copied
 
 	standaloneOmitted atomic.Bool
 }
 
-// New returns the Service of a node.
-func New(c config.Config, id Identity, p *peers.Peers, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, w Warnings, keys KeyChecker, planner Planner, u Usage, permits Permits) *Service {
-	a := &Service{cfg: c, id: id, peers: p, version: clusterVersion, loggedNames: loggedNames, warnings: w, checkKeys: keys.check, planner: planner, usage: u, permits: permits}
+// New returns the Service of a node. It answers other nodes once its Serve methods are called.
+func New(c config.Config, id Identity, p *peers.Peers, net peercall.Network, clusterVersion func() version.Cluster, loggedNames func(context.Context) map[string]string, planner Planner) *Service {
+	a := &Service{
+		cfg: c, id: id, peers: p, net: peercall.WithLoopback(id.Node(), net),
+		version: clusterVersion, loggedNames: loggedNames, planner: planner, started: time.Now(),
+	}
 	a.NoteFile(c)
 	return a
 }
@@ -77,6 +81,11 @@ func (a *Service) HostNames() []string {
 // gather asks every known node for its report. Those in the routing table may be seconds old.
 func (a *Service) gather(ctx context.Context) map[string]topology.Report {
 	return askNodes(ctx, a.peers.Table(), a.freshReport)
+}
+
+// askAll puts one question to all nodes, and returns the answers by node id.
+func askAll[A any](ctx context.Context, a *Service, m peercall.Method[peercall.None, A]) map[string]A {
+	return m.AskAll(ctx, a.net, slices.Collect(maps.Keys(a.peers.Table().Nodes)), peercall.None{})
 }
 
 // freshReport asks a node for its report. If that is the ctrler's leader, it also renews this node's config and registry.

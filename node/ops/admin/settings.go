@@ -20,8 +20,8 @@ var settingsCall = peercall.New(transport.KindClusterKeys, peercall.Empty, peerc
 
 // ServeSettings tells the other nodes the [cluster] keys that are in force here. It leaves out
 // those whose difference is refused, or has a message of its own.
-func (w Warnings) ServeSettings(inForce func() config.Cluster) {
-	settingsCall.Handle(w.net, func(context.Context, string, peercall.None) (map[string]string, error) {
+func (a *Service) ServeSettings(inForce func() config.Cluster) {
+	settingsCall.Handle(a.net, func(context.Context, string, peercall.None) (map[string]string, error) {
 		k := inForce()
 		replaceAfter := "never"
 		if k.ReplaceAfter > 0 {
@@ -39,7 +39,7 @@ func (w Warnings) ServeSettings(inForce func() config.Cluster) {
 
 // differingSettings names each [cluster] key on which the nodes that answer disagree.
 func (a *Service) differingSettings(ctx context.Context) (lines []string) {
-	answers := settingsCall.AskAll(ctx, a.warnings.net, slices.Collect(maps.Keys(a.peers.Table().Nodes)), peercall.None{})
+	answers := askAll(ctx, a, settingsCall)
 	for key := range answers[a.id.Node()] {
 		names := map[string][]string{}
 		for node, settings := range answers {

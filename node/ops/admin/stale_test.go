@@ -15,6 +15,7 @@ import (
 	"shardkv/node/api"
 	"shardkv/node/local/datadir"
 	"shardkv/node/peers/control"
+	"shardkv/node/peers/peercall"
 )
 
 type identity string
@@ -26,10 +27,15 @@ func (id identity) Cluster() datadir.Cluster { return datadir.Cluster{ID: "id"} 
 func beforeReports(t *testing.T, f func(*testing.T, *peertest.Cluster, *Service)) {
 	peertest.Run(t, func(t *testing.T, c *peertest.Cluster) {
 		a := &Service{id: identity("04"), peers: c.Nodes["04"].Peers, version: func() version.Cluster { return version.Latest }}
-		a.checkKeys = func(context.Context, string, share) (adminapi.Torn, error) { return adminapi.Torn{}, nil }
-		a.warnings = NewWarnings("04", c.Nodes["04"].Net, func() []string { return nil })
-		a.usage.net = a.warnings.net
-		a.permits.net = a.warnings.net
+		a.net = peercall.WithLoopback("04", c.Nodes["04"].Net)
+		a.ServeWarnings(func() []string { return nil })
+		noneTorn := func(context.Context, string, share) (adminapi.Torn, error) { return adminapi.Torn{}, nil }
+		tornKeysCall.Handle(a.net, noneTorn)
+		for id, n := range c.Nodes {
+			if id != "04" {
+				tornKeysCall.Handle(n.Net, noneTorn)
+			}
+		}
 		a.cfg.Name, a.cfg.Cluster.Shards, a.cfg.Roles.Groups = "host-04", peertest.Shards, []shard.GID{1}
 		if table := a.peers.Table(); len(table.Holders[3]) > 0 || table.Config.Num > 0 {
 			t.Fatalf("the table is not out of date: %+v", table)

@@ -33,7 +33,7 @@ func (a *Service) survey(ctx context.Context, now int64) (seen permit.View, ctrl
 	}
 	answers := askNodes(ctx, a.peers.Table(), func(ctx context.Context, node string) (answer, error) {
 		// In the other order, the report of a process that has ended could vouch for its successor.
-		process, _ := processCall.Ask(ctx, a.permits.net, node, peercall.None{})
+		process, _ := processCall.Ask(ctx, a.net, node, peercall.None{})
 		report, err := a.freshReport(ctx, node)
 		return answer{process, report}, err
 	})

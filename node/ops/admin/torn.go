@@ -20,19 +20,13 @@ import (
 	"shardkv/node/peers/peercall"
 )
 
-// KeyChecker has a node look for torn keys in one of its replicas.
-type KeyChecker struct {
-	net     peercall.Network
-	replica func(shard.GID) *group.Group
-}
-
 var tornKeysCall = peercall.New(transport.KindTornKeys, peercall.Wire(appendShare, readShare), peercall.Wire(appendTorn, readTorn))
 
-// NewKeyChecker has the node with the id self check its replicas for the others.
-func NewKeyChecker(self string, net peercall.Network, replica func(shard.GID) *group.Group) KeyChecker {
-	c := KeyChecker{peercall.WithLoopback(self, net), replica}
-	tornKeysCall.Handle(c.net, c.serve)
-	return c
+// ServeKeyChecks has this node look for torn keys in its replicas when another asks.
+func (a *Service) ServeKeyChecks(replica func(shard.GID) *group.Group) {
+	tornKeysCall.Handle(a.net, func(ctx context.Context, _ string, part share) (adminapi.Torn, error) {
+		return findTorn(ctx, replica(part.gid), part)
+	})
 }
 
 // share is every step-th shard of a group, from the first on.
@@ -49,12 +43,7 @@ func readShare(r *wire.Reader) share {
 	return share{shard.ReadGID(r), r.Int(shard.MaxShards), r.Int(shard.MaxShards)}
 }
 
-func (c KeyChecker) check(ctx context.Context, node string, part share) (adminapi.Torn, error) {
-	return tornKeysCall.Ask(ctx, c.net, node, part)
-}
-
-func (c KeyChecker) serve(ctx context.Context, _ string, part share) (torn adminapi.Torn, err error) {
-	g := c.replica(part.gid)
+func findTorn(ctx context.Context, g *group.Group, part share) (torn adminapi.Torn, err error) {
 	if g == nil {
 		return torn, errors.New("the replica is not open")
 	}
@@ -108,7 +97,7 @@ func (v view) tornKeys(ctx context.Context, gid shard.GID, replicas []*pinned) (
 func (v view) checkShare(ctx context.Context, part share, replicas []*pinned) adminapi.Torn {
 	why := "its nodes have stopped answering"
 	for _, r := range replicas {
-		torn, err := v.checkKeys(ctx, r.node, part)
+		torn, err := tornKeysCall.Ask(ctx, v.net, r.node, part)
 		switch {
 		case err == nil:
 			return torn

@@ -11,7 +11,6 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/node/local/datadir"
 	"shardkv/node/peers/peercall"
-	"shardkv/node/peers/topology"
 )
 
 var usageCall = peercall.New(transport.KindUsage, peercall.Empty, peercall.JSON[usage]())
@@ -23,19 +22,12 @@ type usage struct {
 	Rate       amount              // bytes a second by which the plan shrinks; from the ctrler's leader
 }
 
-// Usage exchanges how full the nodes' disks are, and how fast data is copied.
-type Usage struct {
-	net              peercall.Network
-	shards, replicas *meter
-}
-
-// NewUsage has the node that owns dir answer the others.
-func NewUsage(dir *datadir.Dir, net peercall.Network, table func() *topology.Table) Usage {
-	u := Usage{peercall.WithLoopback(dir.Node(), net), new(meter), new(meter)}
-	usageCall.Handle(u.net, func(context.Context, string, peercall.None) (own usage, err error) {
-		own.Rate = u.rate(time.Now())
+// ServeUsage tells the other nodes how full the disk of dir is, and how fast data is copied.
+func (a *Service) ServeUsage(dir *datadir.Dir) {
+	usageCall.Handle(a.net, func(context.Context, string, peercall.None) (own usage, err error) {
+		own.Rate = a.copyRate(time.Now())
 		own.Stored = map[shard.GID]int64{}
-		t := table()
+		t := a.peers.Table()
 		for gid := range t.Holders {
 			if leader, led := leaderOf(t, gid); led && hasNonVoter(leader.Servers) {
 				own.Stored[gid] = dir.Replica(gid).StoredBytes()
@@ -44,18 +36,12 @@ func NewUsage(dir *datadir.Dir, net peercall.Network, table func() *topology.Tab
 		own.Used, own.Free, err = durable.Usage(dir.Path())
 		return own, err
 	})
-	return u
 }
 
-func (u Usage) rate(now time.Time) amount { return amount{u.shards.rate(now), u.replicas.rate(now)} }
+func (a *Service) copyRate(now time.Time) amount {
+	return amount{a.shardMeter.rate(now), a.replicaMeter.rate(now)}
+}
 
 func hasNonVoter(servers []consensus.Server) bool {
 	return slices.ContainsFunc(servers, func(s consensus.Server) bool { return !s.Voter })
-}
-
-// gatherUsage returns the answers by node id.
-func (a *Service) gatherUsage(ctx context.Context) map[string]usage {
-	return askNodes(ctx, a.peers.Table(), func(ctx context.Context, node string) (usage, error) {
-		return usageCall.Ask(ctx, a.usage.net, node, peercall.None{})
-	})
 }

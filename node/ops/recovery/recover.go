@@ -43,7 +43,7 @@ func (s *Service) Recover(ctx context.Context, req api.RecoverRequest) (api.Reco
 	}
 	for s.Dir.Recoveries.Get(gid) == before || !s.hasLeader(ctx, gid) {
 		if !wake.Sleep(ctx, pollInterval) {
-			return plan, api.InDoubt("%s has no leader yet: see `shardkv status`; it is safe to run the command again", title(gid))
+			return plan, api.InDoubt("%s has no leader yet: see `shardkv status`; it is safe to run the command again", api.GroupName(gid))
 		}
 	}
 	plan.Done, plan.Warnings = true, append(plan.Warnings, s.outcome(ctx, config)...)
@@ -127,5 +127,5 @@ func (s *Service) survivor(gid shard.GID, list replicas) (replica, error) {
 	} else if gid != 0 {
 		advice += fmt.Sprintf(", or run `shardkv group abandon %d` if none is left", gid)
 	}
-	return replica{}, api.Refused("%s runs no replica with data of %s, nothing was changed: %s", s.name(s.Dir.Node()), title(gid), advice)
+	return replica{}, api.Refused("%s runs no replica with data of %s, nothing was changed: %s", s.name(s.Dir.Node()), api.GroupName(gid), advice)
 }

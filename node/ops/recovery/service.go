@@ -87,14 +87,12 @@ func (s *Service) leaderless(ctx context.Context, gid shard.GID) (survey, error)
 			if from := s.Dir.Recoveries.Get(gid).Survivor; from != "" {
 				note = " (its recovery from " + s.name(from) + " is complete)"
 			}
-			return nil, api.Refused("%s has a leader%s, nothing was changed: see `shardkv status`", title(gid), note)
+			return nil, api.Refused("%s has a leader%s, nothing was changed: see `shardkv status`", api.GroupName(gid), note)
 		case late || !wake.Sleep(ctx, pollInterval):
-			return nil, api.Refused("a majority of %s runs and can elect a leader, nothing was changed: see `shardkv status`", title(gid))
+			return nil, api.Refused("a majority of %s runs and can elect a leader, nothing was changed: see `shardkv status`", api.GroupName(gid))
 		}
 	}
 }
-
-func title(gid shard.GID) string { return api.GroupName(uint32(gid)) }
 
 // name returns the name of a node, given its id or that of one of its servers.
 func (s *Service) name(id string) string { return s.Peers.Name(shard.NodeOf(id)) }
