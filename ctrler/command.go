@@ -130,7 +130,7 @@ func (r *Replica) plan(ctx context.Context, c placement.Command) (placement.Chan
 
 // propose commits a command and returns what it came to.
 func (r *Replica) propose(ctx context.Context, c placement.Command) (placement.Reply, error) {
-	if err := r.checkReuse(c); err != nil {
+	if err := r.checkAhead(ctx); err != nil && r.State().MakesConfig(c) { // It would reuse a forgotten number.
 		return placement.Reply{}, err
 	}
 	result, err := r.raft.Propose(ctx, c.Append(nil))

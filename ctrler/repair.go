@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"shardkv/ctrler/placement"
@@ -22,6 +21,7 @@ const inspectEvery = time.Second
 // recovered or abandoned. See migrate/DESIGN.md.
 func (r *Replica) repairs(ctx context.Context) {
 	defer r.blocked.Store(nil)
+	defer r.reported.Clear()
 	log := duties{r: r}
 	for ctx.Err() == nil {
 		changed := r.changed.Next()
@@ -45,6 +45,9 @@ func (r *Replica) repair(ctx context.Context) error {
 	r.pausing.Lock()
 	defer r.pausing.Unlock()
 	groups := r.inspect(ctx)
+	for _, inv := range groups {
+		r.reported.Store(inv.GID, inv.Config)
+	}
 	if r.State().NeedsProgress(groups) {
 		// The commit also proves that the state has every config that lost replicas applied.
 		if _, err := r.propose(ctx, placement.Progress{Groups: groups}); err != nil {
@@ -75,35 +78,36 @@ func (r *Replica) repair(ctx context.Context) error {
 	return err
 }
 
-// recoverAdvice ends the refusal of a ctrler that is behind a group.
-const recoverAdvice = "stop all its hosts but one, and run `shardkv ctrler recover --from` that one"
+// rollbackCause explains why the ctrler lacks a config of a group.
+const rollbackCause = "as after its hosts returned from disk snapshots"
 
 // checkConfigs refuses a group that has applied a config which the ctrler has forgotten. If the ctrler
 // has used that number again, the next config ends the dispute: a group finds its donors in its own last one.
 func (r *Replica) checkConfigs(ctx context.Context, groups []migrate.Inventory) error {
-	const cause = "as after its hosts returned from disk snapshots"
 	own := r.State().Newest()
 	for _, inv := range groups {
 		misplaced := func(c migrate.Copy) bool { return !c.Frozen && c.Owned == own.Num && own.Owners[c.Shard] != inv.GID }
 		if inv.Config == own.Num && slices.ContainsFunc(inv.Copies, misplaced) {
 			return &placement.Refusal{Text: fmt.Sprintf("group %d has another config %d than the ctrler, %s: "+
-				"keep all groups running, and make any change with `shardkv group move` or `group join`", inv.GID, inv.Config, cause)}
-		}
-		if inv.Config <= own.Num {
-			continue
-		}
-		if newest, err := r.Newest(ctx); err == nil && inv.Config > newest.Num {
-			return &placement.Refusal{Text: fmt.Sprintf("group %d has config %d, and the ctrler only %d, %s: %s", inv.GID, inv.Config, newest.Num, cause, recoverAdvice)}
+				"keep all groups running, and make any change with `shardkv group move` or `group join`", inv.GID, inv.Config, rollbackCause)}
 		}
 	}
-	return nil
+	return r.checkAhead(ctx)
 }
 
-// checkReuse refuses a command that would give the number of a forgotten config to a new one.
-func (r *Replica) checkReuse(c placement.Command) error {
-	why := r.blocked.Load()
-	if why != nil && strings.HasSuffix(why.Text, recoverAdvice) && r.State().MakesConfig(c) {
-		return why
+// checkAhead refuses while the last config that any group has reported is newer than the ctrler's.
+func (r *Replica) checkAhead(ctx context.Context) error {
+	for _, gid := range slices.Sorted(maps.Keys(r.Registry())) {
+		num, ok := r.reported.Load(gid)
+		if !ok || num.(uint64) <= r.NewestKnown() {
+			continue
+		}
+		if newest, err := r.Newest(ctx); err != nil {
+			return err
+		} else if num.(uint64) > newest.Num {
+			return &placement.Refusal{Text: fmt.Sprintf("group %d has config %d, and the ctrler only %d, %s: "+
+				"stop all its hosts but one, and run `shardkv ctrler recover --from` that one", gid, num, newest.Num, rollbackCause)}
+		}
 	}
 	return nil
 }

@@ -44,6 +44,8 @@ type Replica struct {
 	wg      sync.WaitGroup
 	closing sync.Once
 	ended   error
+
+	reported sync.Map // by group, the config of its last inventory in this leadership
 }
 
 // Open starts the replica in c.Dir. It takes part in forming the cluster if it

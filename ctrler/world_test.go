@@ -18,6 +18,7 @@ import (
 	"shardkv/internal/shard"
 	"shardkv/internal/tooling/memnet"
 	"shardkv/internal/transport"
+	"shardkv/migrate"
 )
 
 const (
@@ -33,6 +34,7 @@ type world struct {
 	dir      string
 	replicas int           // voters wanted
 	election time.Duration // timeout of hosts that are started
+	order    func(context.Context, shard.GID, uint64, migrate.Order) (migrate.Inventory, error)
 	mu       sync.Mutex
 	hosts    []*host
 	groups   map[shard.GID]*group
@@ -100,7 +102,7 @@ func (h *host) start() *host {
 	must(w.t, err)
 	h.changed = make(chan struct{}, 1)
 	r, err := Open(w.t.Context(), Config{
-		Node: id, ID: h.server(), Setup: h.setup(), World: h,
+		Node: id, ID: h.server(), Setup: h.setup(), World: h, Order: w.order,
 		Dir:     filepath.Join(w.dir, id),
 		Streams: h.trans.Raft(0, 0, h.server()),
 		Terms: func(_ context.Context, server string) (uint64, error) {
