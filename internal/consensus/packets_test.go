@@ -186,3 +186,44 @@ func TestNoProbesBelowTheirVersion(t *testing.T) {
 		pass(10 * time.Second)
 	})
 }
+
+// If this fails, the lead goes round for ever, where any leader could serve small requests.
+func TestAllLinksLoseLargePackets(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.shape = func(_, _ string, c net.Conn) net.Conn {
+			return &holedConn{Conn: c, loses: func(size int) bool { return size > 1400 }}
+		}
+		w.form("a", "b", "c")
+		pass(time.Minute)
+		l := w.leader()
+		for range 18 {
+			pass(10 * time.Second)
+			w.propose(l, "small")
+		}
+	})
+}
+
+// If this fails, a sick host that wins another election keeps the lead.
+func TestSickLeaderStepsDownEveryTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		hole := w.withBlackHole()
+		sick := w.form("a", "b", "c")
+		for range 3 {
+			hole.Store(&blackHole{sick: sick.c.ID, out: true, in: true, above: 1400})
+			pass(10 * time.Second)
+			if sick.Status().Leading {
+				t.Fatal("it still leads")
+			}
+			hole.Store(nil)
+			pass(15 * time.Second)
+			if err := w.leader(sick.c.ID).Transfer(t.Context(), sick.c.ID); err != nil {
+				t.Fatal(err)
+			}
+			pass(time.Second)
+		}
+	})
+}

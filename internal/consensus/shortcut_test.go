@@ -6,12 +6,25 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"shardkv/internal/base/export"
+	"shardkv/internal/version"
 )
 
 // sizedMachine claims a size, which is unknown if negative.
 type sizedMachine struct {
 	*machine
 	bytes int64
+	slow  bool // its exports fail after 3 s
+}
+
+func (m sizedMachine) Export(w export.Writer) (Meta, error) {
+	if !m.slow {
+		return m.machine.Export(w)
+	}
+	m.exports.Add(1)
+	pass(3 * time.Second)
+	return Meta{}, errors.New("injected")
 }
 
 func (m sizedMachine) DataBytes() (int64, bool) { return m.bytes, m.bytes >= 0 }
@@ -24,6 +37,7 @@ func TestFollowerGetsTheCheaperOfLogAndSnapshot(t *testing.T) {
 		entries       int
 		data          int64
 		empty, refuse bool
+		slow, old     bool
 		installs      int
 	}{
 		"away, little data":        {entries: 300, data: 1000, installs: 1},
@@ -31,6 +45,8 @@ func TestFollowerGetsTheCheaperOfLogAndSnapshot(t *testing.T) {
 		"away, unknown data":       {entries: 300, data: -1},
 		"away, short log":          {entries: 50, data: 1000},
 		"away, the snapshot fails": {entries: 300, data: 1000, refuse: true},
+		"away, it fails slowly":    {entries: 300, data: 1000, slow: true},
+		"away, old version":        {entries: 300, data: 1000, old: true},
 		"new, unknown data":        {entries: 300, data: -1, empty: true, installs: 1},
 		"new, short log":           {entries: 50, data: 1000, empty: true},
 	} {
@@ -44,7 +60,10 @@ func TestFollowerGetsTheCheaperOfLogAndSnapshot(t *testing.T) {
 						m.refuse = errors.New("injected")
 					}
 					machines[conf.ID] = m
-					conf.Machine = sizedMachine{m, c.data}
+					conf.Machine = sizedMachine{m, c.data, c.slow}
+					if c.old {
+						conf.Version = func() version.Cluster { return version.LinkProbes - 1 }
+					}
 					conf.Bounds.SegmentBytes = 1 << 20
 				}
 				l := w.form("a", "b", "c")

@@ -28,6 +28,7 @@ type Endpoint struct {
 	watch    leaderWatch
 	once     sync.Once
 	loops    sync.WaitGroup
+	gaveUp   sync.Map // by server, when it last stepped down for lost probes
 
 	mu   sync.Mutex
 	idle map[raft.ServerAddress][]*peerConn

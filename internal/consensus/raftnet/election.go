@@ -17,7 +17,7 @@ func (t *Transport) RequestVote(id raft.ServerID, to raft.ServerAddress, q *raft
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, q *raft.RequestPreVoteRequest, a *raft.RequestPreVoteResponse) error {
-	if t.abstains() {
+	if t.gaveUpWithin(raft.ServerID(t.ID), abstainCalls) { // It has the longest log, and would win again.
 		*a = raft.RequestPreVoteResponse{Term: q.Term}
 		return nil
 	}

@@ -22,9 +22,11 @@ const (
 	lostProbes = 2
 	// abstainCalls is how many calls long a leader that has given up leaves elections to the others.
 	abstainCalls = 3
+	// stayCalls is how many calls long it is remembered that a leader has given up.
+	stayCalls = 150
 )
 
-// probe is both the request and its answer.
+// probe is both the request and its answer. An empty one says that its sender gives up the lead.
 type probe struct {
 	raft.RPCHeader
 	size int
@@ -61,7 +63,7 @@ func (t *Transport) startProbe(id raft.ServerID, to raft.ServerAddress, q *raft.
 	t.loops.Go(func() {
 		err := t.call(to, noTerm, p, new(probe), t.Timeout)
 		if t.endProbe(id, term, err) >= lostProbes {
-			t.stepDownIfCutOff(term)
+			t.stepDownIfCutOff(p.RPCHeader, term)
 		}
 	})
 }
@@ -82,25 +84,35 @@ func (t *Transport) endProbe(id raft.ServerID, term uint64, err error) (lost int
 }
 
 // stepDownIfCutOff gives up the lead if the voters that large packets do not reach can elect another.
-// A transfer would fail, since no heir gets the rest of the log.
-func (t *Transport) stepDownIfCutOff(term uint64) {
-	voters, faulty := t.Voters(), 0
+// A transfer would fail, since no heir gets the rest of the log. If this server and a majority have
+// given up lately, the fault is everywhere. It then stays, so that small requests work.
+func (t *Transport) stepDownIfCutOff(self raft.RPCHeader, term uint64) {
+	voters, faulty, tried := t.Voters(), 0, 0
 	for _, id := range voters {
 		if t.LosesPackets(id) {
 			faulty++
 		}
+		if t.gaveUpWithin(id, stayCalls) {
+			tried++
+		}
 	}
-	if 2*faulty > len(voters) && t.Leads(term) {
+	futile := 2*tried > len(voters) && t.gaveUpWithin(raft.ServerID(t.ID), stayCalls)
+	if 2*faulty > len(voters) && !futile && t.Leads(term) {
 		t.Logger.Warn("large packets to or from a majority of the voters are lost, stepping down")
-		t.gaveUp.Store(new(time.Now()))
+		t.gaveUp.Store(raft.ServerID(t.ID), time.Now())
 		t.notify(&raft.AppendEntriesRequest{RPCHeader: localHeader, Term: term})
+		for _, id := range voters {
+			if id != raft.ServerID(t.ID) {
+				t.loops.Go(func() { t.call(raft.ServerAddress(id), noTerm, &probe{RPCHeader: self}, new(probe), t.Timeout) })
+			}
+		}
 	}
 }
 
-// abstains says whether this server has just given up the lead. It has the longest log, and would win again.
-func (t *Transport) abstains() bool {
-	at := t.gaveUp.Load()
-	return at != nil && time.Since(*at) < abstainCalls*t.Timeout
+// gaveUpWithin says whether a server has given up the lead in the time of so many calls.
+func (t *Transport) gaveUpWithin(id raft.ServerID, calls time.Duration) bool {
+	at, ok := t.gaveUp.Load(id)
+	return ok && time.Since(at.(time.Time)) < calls*t.Timeout
 }
 
 // LosesPackets says whether large packets to or from a follower are lost, while heartbeats pass.

@@ -61,6 +61,9 @@ func (n *Endpoint) serve(c net.Conn) {
 				n.watch.opened(q)
 			}
 		case *probe:
+			if q.size == 0 {
+				n.gaveUp.Store(raft.ServerID(q.ID), time.Now())
+			}
 			c.Write(appendAnswer(nil, raft.RPCResponse{Response: q}))
 			continue
 		case *raft.InstallSnapshotRequest:

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"shardkv/internal/consensus/snapshot"
+	"shardkv/internal/version"
 )
 
 // wasAway says whether a follower is new to this term, or has taken no append for a while.
@@ -19,16 +20,20 @@ func (t *Transport) wasAway(id raft.ServerID, term uint64) bool {
 
 // skipAhead follows an accepted append with a snapshot, if that is cheaper than the rest of the log.
 // The library would send one only for entries that are compacted. It goes on after the last entry
-// of q, so after a failure the follower gets the log.
+// of q, so after a failure the follower gets the log, for the rest of the term.
 func (t *Transport) skipAhead(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest) bool {
+	if failedIn, _ := t.skipFailed.Load(id); failedIn == q.Term || t.Version() < version.LinkProbes {
+		return false
+	}
 	e := t.Shortcut(q.PrevLogEntry+uint64(len(q.Entries)), q.PrevLogEntry == 0)
 	if e == nil {
 		return false
 	}
 	defer e.Close()
-	request := raft.InstallSnapshotRequest{RPCHeader: q.RPCHeader, SnapshotVersion: raft.SnapshotVersionMax, Term: q.Term}
+	request := raft.InstallSnapshotRequest{RPCHeader: q.RPCHeader, SnapshotVersion: snapshot.Optional, Term: q.Term}
 	var a raft.InstallSnapshotResponse
 	if t.InstallSnapshot(id, to, &request, &a, e) != nil || !a.Success {
+		t.skipFailed.Store(id, q.Term)
 		return false
 	}
 	q.Entries = []*raft.Log{{Index: request.LastLogIndex}}

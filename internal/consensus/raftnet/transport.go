@@ -16,8 +16,8 @@ import (
 type Transport struct {
 	*Endpoint
 
-	quiet  time.Duration             // how long an append that succeeded stands in for empty ones
-	gaveUp atomic.Pointer[time.Time] // when it last stepped down for lost probes; nil if never
+	quiet      time.Duration // how long an append that succeeded stands in for empty ones
+	skipFailed sync.Map      // by follower, the last term in which skipAhead failed
 
 	mu           sync.Mutex
 	term         uint64

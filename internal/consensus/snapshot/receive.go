@@ -13,6 +13,10 @@ import (
 // spaceCheckBytes is how much of a snapshot is read between two looks at the free space.
 const spaceCheckBytes = 1 << 20
 
+// Optional is the SnapshotVersion of a request whose receiver can catch up from the log too.
+// If such a snapshot does not fit, that is no Shortfall.
+const Optional raft.SnapshotVersion = 255
+
 var errBusy = errors.New("another snapshot is being received")
 
 // incoming is a snapshot on its way from a connection into the machine.
@@ -24,6 +28,7 @@ type incoming struct {
 	size  int64 // as announced
 	free  int64 // on the disk when it began
 
+	optional      bool
 	read, checked int64
 }
 
@@ -31,13 +36,16 @@ type incoming struct {
 // to a sink before it calls Restore. So the caller gives the library q without data, Restore reads
 // the data from here, and the caller calls done once the library has answered.
 func (s *Store) Receive(q *raft.InstallSnapshotRequest, data io.Reader) (done func(), err error) {
-	in := &incoming{to: s, from: data, began: time.Now(), size: q.Size}
+	in := &incoming{to: s, from: data, began: time.Now(), size: q.Size, optional: q.SnapshotVersion == Optional}
+	if in.optional {
+		q.SnapshotVersion = raft.SnapshotVersionMax
+	}
 	in.meta = raft.SnapshotMeta{Version: 1, ID: receivedID, Index: q.LastLogIndex, Term: q.LastLogTerm}
 	if !s.incoming.CompareAndSwap(nil, in) {
 		return nil, errBusy
 	}
 	done = func() { s.incoming.Store(nil) }
-	in.free, err = s.admit(q.LastLogIndex, q.Size)
+	in.free, err = s.admit(in)
 	if err != nil {
 		done()
 		return nil, err

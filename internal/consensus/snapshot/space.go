@@ -26,20 +26,22 @@ type shortage struct {
 	until time.Time // up to then, later snapshots are taken to need the guess
 }
 
-// admit returns the free bytes, or ErrNoRoom if they are too few for a snapshot of that size.
-func (s *Store) admit(index uint64, size int64) (int64, error) {
+// admit returns the free bytes, or ErrNoRoom if they are too few for the announced size.
+func (s *Store) admit(in *incoming) (int64, error) {
 	free, _, err := s.c.Space(s.c.Dir)
 	if err != nil {
 		return 0, err
 	}
-	next := shortage{index: index, need: diskspace.ForCopy(size)}
+	next := shortage{index: in.meta.Index, need: diskspace.ForCopy(in.size)}
 	if last := s.shortage.Load(); last != nil && time.Now().Before(last.until) {
 		next.guess = last.guess
 		next.until = last.until
 	}
 	need := max(next.need, next.guess)
 	if free < need {
-		s.shortage.Store(&next)
+		if !in.optional {
+			s.shortage.Store(&next)
+		}
 		return 0, fmt.Errorf("%w: %s has %d MiB free, %d MiB are needed", ErrNoRoom, s.c.Dir, free>>20, need>>20)
 	}
 	s.shortage.Store(nil)
@@ -48,11 +50,13 @@ func (s *Store) admit(index uint64, size int64) (int64, error) {
 
 // ranOut records that a snapshot took all the space that there was.
 func (s *Store) ranOut(in *incoming) error {
-	s.overruns.Add(1)
-	s.shortage.Store(&shortage{
-		index: in.meta.Index, need: diskspace.ForCopy(in.size), guess: diskspace.ForCopy(in.free - diskspace.Reserve),
-		until: time.Now().Add(retryFactor * time.Since(in.began)),
-	})
+	if !in.optional {
+		s.overruns.Add(1)
+		s.shortage.Store(&shortage{
+			index: in.meta.Index, need: diskspace.ForCopy(in.size), guess: diskspace.ForCopy(in.free - diskspace.Reserve),
+			until: time.Now().Add(retryFactor * time.Since(in.began)),
+		})
+	}
 	return fmt.Errorf("%w: %s had %d MiB free, which was not enough", ErrNoRoom, s.c.Dir, in.free>>20)
 }
 

@@ -194,3 +194,20 @@ func TestTightDiskKeepsLessLog(t *testing.T) {
 		}
 	}
 }
+
+// If this fails, a replica is rebuilt to make room for a snapshot, although the log would have done.
+func TestOptionalSnapshotLeavesNoShortfall(t *testing.T) {
+	for _, size := range []int64{1 << 30, 1 << 20} { // The first is refused, and the second runs out.
+		r := newRig(t, 1)
+		data := bytes.NewReader(make([]byte, 8<<20))
+		r.c.Space = func(string) (int64, int64, error) { return diskspace.Reserve + int64(data.Len()) - 4<<20, 0, nil }
+		done, err := r.Receive(&raft.InstallSnapshotRequest{SnapshotVersion: Optional, LastLogIndex: 99, Size: size}, data)
+		if err == nil {
+			err = r.Restore()
+			done()
+		}
+		if lacks, refused := r.Shortfall(); !errors.Is(err, ErrNoRoom) || refused || lacks > 0 {
+			t.Errorf("%d bytes: %v, refused %v, lacks %d bytes", size, err, refused, lacks)
+		}
+	}
+}
