@@ -36,6 +36,7 @@ type claim struct {
 type queue struct {
 	num     uint64
 	running bool
+	most    int    // jobs of the next batch
 	again   []*job // that their batch has left pending, and that go first
 	waiting waitlist.List[*job]
 }
@@ -67,7 +68,7 @@ func (qs *queues) join(j *job) (q *queue) {
 	}
 	if q == nil {
 		qs.made++
-		q = &queue{num: qs.made}
+		q = &queue{num: qs.made, most: batchJobs}
 	}
 	if qs.byKey == nil {
 		qs.byKey = map[kv.Key]claim{}
@@ -126,6 +127,10 @@ func (qs *queues) advance(q *queue, jobs []*job, release bool) {
 			j.turn <- nil
 		}
 	}
+	// A batch of costly jobs has time for few. If it took many more, those would wait out their clients in strict order.
+	if len(again) > 0 || len(jobs) == q.most {
+		q.most = min(max(2*(len(jobs)-len(again)), 2), batchJobs)
+	}
 	q.again = append(again, q.again...)
 	q.running = q.running && !release
 	q.start()
@@ -135,7 +140,7 @@ func (q *queue) start() {
 	if q.running || q.len() == 0 {
 		return
 	}
-	jobs := make([]*job, 0, min(q.len(), batchJobs))
+	jobs := make([]*job, 0, min(q.len(), q.most))
 	for size := 0; len(jobs) < cap(jobs) && size < batchKeyBytes; {
 		j := q.pop()
 		jobs = append(jobs, j)

@@ -86,3 +86,24 @@ func TestLongQueueServesClientsThatHangUp(t *testing.T) {
 		}
 	})
 }
+
+// If this fails, a batch takes seconds of costly jobs out of the queue, and serves them as their clients hang up.
+func TestBatchTakesTwiceWhatTheLastHadTimeFor(t *testing.T) {
+	var qs queues
+	q := &queue{most: batchJobs}
+	for range 4 * batchJobs {
+		j := &job{ctx: t.Context(), turn: make(chan []*job, 1)}
+		j.place = q.waiting.Push(j)
+	}
+	first := q.pop()
+	q.again = []*job{first}
+	q.start()
+	jobs := <-first.turn
+	for _, j := range jobs[:8] {
+		j.state = finished
+	}
+	qs.advance(q, jobs, true)
+	if next := <-jobs[8].turn; len(next) != 16 {
+		t.Errorf("after 8 of %d jobs, a batch takes %d", len(jobs), len(next))
+	}
+}
