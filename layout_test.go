@@ -26,7 +26,7 @@ var libraries = map[string][]string{
 	"github.com/hashicorp/raft":             {"internal/consensus"},
 	"github.com/hashicorp/raft-wal":         {"internal/consensus/raftlog"},
 	"github.com/hashicorp/go-hclog":         {"internal/consensus"},
-	"github.com/dgraph-io/badger/v4":        {"store/lsm", "store/sstable", "store/storetest"},
+	"github.com/dgraph-io/badger/v4":        {"store/lsm", "store/sstable", "internal/tooling/storetest"},
 	"github.com/dgraph-io/ristretto/v2":     {"store/sstable"},
 	"github.com/google/flatbuffers":         {"store/sstable"},
 	"github.com/google/btree":               {"internal/kv", "internal/txn", "store/memtable"},

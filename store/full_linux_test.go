@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"shardkv/internal/base/durable"
-	"shardkv/store/storetest"
+	"shardkv/internal/tooling/storetest"
 )
 
 // TestFullBetweenSamples: others fill the disk just after a commit found plenty.

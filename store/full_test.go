@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"shardkv/internal/base/durable"
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/lsm"
 	"shardkv/store/sstable"
-	"shardkv/store/storetest"
 )
 
 // TestFull: on a file system that fills up, batches are refused while there is

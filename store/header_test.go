@@ -12,9 +12,9 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/version"
-	"shardkv/store/storetest"
 )
 
 // TestDamagedHeaders: release 0.4.0 leaves files of Badger that hold no rows: its log,

@@ -13,8 +13,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"shardkv/internal/base/export"
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/lsm"
-	"shardkv/store/storetest"
 )
 
 func exported(t testing.TB, s *Store) *bytes.Buffer {

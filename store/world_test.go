@@ -18,8 +18,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/memtable"
-	"shardkv/store/storetest"
 )
 
 var check, noise = storetest.Check, storetest.Noise

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"shardkv/internal/resp/resptest"
+	"shardkv/internal/tooling/resptest"
 )
 
 // outcome is everything that a stream was read as.

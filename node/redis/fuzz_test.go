@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"shardkv/internal/resp"
-	"shardkv/internal/resp/resptest"
+	"shardkv/internal/tooling/resptest"
 	"shardkv/node/redis/command"
 )
 

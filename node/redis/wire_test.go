@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/resp/resptest"
+	"shardkv/internal/tooling/resptest"
 )
 
 // Every malformed input gets its one clear answer over the wire, and another

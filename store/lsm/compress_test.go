@@ -8,9 +8,9 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/memtable"
 	"shardkv/store/sstable"
-	"shardkv/store/storetest"
 )
 
 // mixed returns values of all sizes, of which some compress, in the order of their rows.

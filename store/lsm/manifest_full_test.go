@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/fault"
-	"shardkv/store/storetest"
 )
 
 // A full disk tears an append at the end of a page, and a rewrite before its rename.

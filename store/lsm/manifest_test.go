@@ -12,11 +12,11 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/pb"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/internal/version"
 	"shardkv/store/fault"
 	"shardkv/store/memtable"
 	"shardkv/store/sstable"
-	"shardkv/store/storetest"
 )
 
 func manifestPath(dir string) string { return filepath.Join(dir, badger.ManifestFilename) }

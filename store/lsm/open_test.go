@@ -13,10 +13,10 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/fault"
 	"shardkv/store/memtable"
 	"shardkv/store/sstable"
-	"shardkv/store/storetest"
 )
 
 // files returns the content of a directory by name.

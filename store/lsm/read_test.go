@@ -11,10 +11,10 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/internal/tooling/testsize"
 	"shardkv/store/fault"
 	"shardkv/store/memtable"
-	"shardkv/store/storetest"
 )
 
 // Lookups and scans find the same versions as Badger's, with rows and values of

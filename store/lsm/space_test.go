@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/sstable"
-	"shardkv/store/storetest"
 )
 
 func (f *fixture) recycledFiles() (list []os.FileInfo) {

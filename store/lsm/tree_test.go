@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/fault"
 	"shardkv/store/memtable"
 	"shardkv/store/sstable"
-	"shardkv/store/storetest"
 )
 
 var check, noise = storetest.Check, storetest.Noise

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4/table"
 
-	"shardkv/store/storetest"
+	"shardkv/internal/tooling/storetest"
 )
 
 // Flush, compaction and StreamWriter all write through table.CreateTable.

@@ -16,7 +16,7 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
-	"shardkv/store/storetest"
+	"shardkv/internal/tooling/storetest"
 )
 
 // Each test here shows a fault or gap of Badger through its exported API alone.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/fault"
-	"shardkv/store/storetest"
 )
 
 var codecs = []Codec{Plain, Snappy, Zstd}

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/memtable"
-	"shardkv/store/storetest"
 )
 
 const coldRows = 40_000

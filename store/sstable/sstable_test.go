@@ -11,8 +11,8 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/badger/v4/y"
 
+	"shardkv/internal/tooling/storetest"
 	"shardkv/store/fault"
-	"shardkv/store/storetest"
 )
 
 // sample returns a table of several blocks. Its mapping is writable.

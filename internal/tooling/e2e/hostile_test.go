@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/resp/resptest"
 	"shardkv/internal/tooling/harness"
+	"shardkv/internal/tooling/resptest"
 )
 
 const (
