@@ -40,7 +40,7 @@ func TestLog(t *testing.T) {
 			n.log.Warn("m", "reason", errors.New("no replica "+a+".01234567 of group 2"))
 		},
 		`level=WARN msg=m peer="{ID:host-a.1 Voter:true StandsStill:0s LosesPackets:false}"`: func() { n.log.Warn("m", "peer", consensus.Server{ID: a + ".1", Voter: true}) },
-		`level=INFO msg=m server=` + stranger + `.1`:                      func() { n.log.Info("m", "server", stranger+".1") },
+		`level=INFO msg=m server=` + stranger + `.1`:                                         func() { n.log.Info("m", "server", stranger+".1") },
 		``:                          func() { n.logOf(1).Debug("m") },
 		`level=ERROR msg=m group=1`: func() { quiet.Store(true); n.logOf(1).Warn("m"); n.logOf(1).Error("m"); quiet.Store(false) },
 	} {
