@@ -159,7 +159,7 @@ func (n *Node) overloadWarnings() []string {
 	if !n.listed.Load() { // The router may not be open yet.
 		return nil
 	}
-	return n.router.Gates().Warnings(n.cfg.Name)
+	return append(n.router.Gates().Warnings(n.cfg.Name), n.router.Coordinator().Warnings(n.cfg.Name)...)
 }
 
 // familyWarnings tells of a file whose key families are not those that the cluster formed with.

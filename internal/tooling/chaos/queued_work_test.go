@@ -119,7 +119,7 @@ func TestQueuedWork(t *testing.T) {
 			if r.after.done == 0 || r.after.done < r.after.answered {
 				t.Errorf("after the load, %d of %d requests succeed", r.after.done, r.after.answered)
 			}
-			if r.busy.hangUps > r.busy.done/2 && !strings.HasPrefix(w.name, "hang-ups/hot key") && !strings.Contains(r.warnings, "given up waiting") {
+			if r.busy.hangUps > r.busy.done/2 && !strings.Contains(r.warnings, "given up waiting") {
 				t.Errorf("status warns of %q", r.warnings)
 			}
 			if !testing.Short() {

@@ -21,9 +21,10 @@ const (
 
 // queues lines up the jobs that declare a common key, which would only abort each other.
 type queues struct {
-	mu    sync.Mutex
-	byKey map[kv.Key]claim
-	made  uint64
+	mu     sync.Mutex
+	byKey  map[kv.Key]claim
+	made   uint64
+	lostAt time.Time // when a client last hung up in a queue that was advancing
 }
 
 // claim is the queue of a key, and how many jobs have declared the key.
@@ -34,11 +35,12 @@ type claim struct {
 
 // queue runs one batch at a time, on the goroutine of the batch's first job.
 type queue struct {
-	num     uint64
-	running bool
-	most    int    // jobs of the next batch
-	again   []*job // that their batch has left pending, and that go first
-	waiting waitlist.List[*job]
+	num      uint64
+	running  bool
+	servedAt time.Time // when a batch last finished any job
+	most     int       // jobs of the next batch
+	again    []*job    // that their batch has left pending, and that go first
+	waiting  waitlist.List[*job]
 }
 
 // run returns once a job is no longer pending, or its context has ended.
@@ -86,6 +88,9 @@ func (qs *queues) leave(q *queue, j *job) {
 	defer qs.mu.Unlock()
 	if j.ctx.Err() == context.Canceled {
 		q.waiting.NoteHangUp(j.place)
+		if q.len() > 0 && time.Since(q.servedAt) < handOverAfter {
+			qs.lostAt = time.Now()
+		}
 	}
 	for _, key := range j.keys {
 		if c := qs.byKey[key]; c.jobs > 1 {
@@ -94,6 +99,16 @@ func (qs *queues) leave(q *queue, j *job) {
 			delete(qs.byKey, key)
 		}
 	}
+}
+
+// Warnings tells whether clients have lately given up in the queue of a key.
+func (c *Coordinator) Warnings(node string) []string {
+	c.queues.mu.Lock()
+	defer c.queues.mu.Unlock()
+	if time.Since(c.queues.lostAt) > time.Minute {
+		return nil
+	}
+	return []string{"clients of " + node + " have given up waiting for a busy key in the last minute: send fewer scripts and transactions for one key"}
 }
 
 // await returns the batch that the job's goroutine must run, or nil.
@@ -124,6 +139,9 @@ func (qs *queues) advance(q *queue, jobs []*job, release bool) {
 		if j.state == pending && j.ctx.Err() == nil {
 			again = append(again, j)
 		} else {
+			if j.result.Err == nil {
+				q.servedAt = time.Now()
+			}
 			j.turn <- nil
 		}
 	}

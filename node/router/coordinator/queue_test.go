@@ -52,6 +52,9 @@ func TestLongQueueLeavesNoCommitInDoubt(t *testing.T) {
 		if refused.Load() == 0 || inDoubt.Load() > 0 {
 			t.Errorf("%d transactions were refused, and %d are in doubt", refused.Load(), inDoubt.Load())
 		}
+		if warnings := c.Warnings("a"); warnings != nil {
+			t.Errorf("nobody has hung up: %q", warnings)
+		}
 	})
 }
 
@@ -83,6 +86,9 @@ func TestLongQueueServesClientsThatHangUp(t *testing.T) {
 		clients.Wait()
 		if most := int64(length / 2 / commitTime * batchJobs); done.Load() < most*8/10 {
 			t.Errorf("%d of %d are answered", done.Load(), most)
+		}
+		if c.Warnings("a") == nil {
+			t.Error("status has no warning")
 		}
 	})
 }

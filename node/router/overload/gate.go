@@ -25,7 +25,8 @@ func sizeOf(weight int64, kind Kind) int {
 }
 
 // gate limits the weight of one Class of requests that a node has under way in one group. Each
-// size may always have limit.Min under way. Beyond that they share the limit, and the one with the least goes first.
+// size may have limit.Min under way, or the limit if that is less.
+// Beyond that they share the limit, and the one with the least goes first.
 // A request that need not wait takes no lock.
 type gate struct {
 	controller *Controller
@@ -63,7 +64,8 @@ func (g *gate) underWay() (weight int64) {
 
 // hasRoom ignores the weight of the next request, so that even the heaviest gets a turn.
 func (g *gate) hasRoom(s *size) bool {
-	return s.underWay.Load() < limit.Min || g.underWay() < g.limit.Load()
+	most := g.limit.Load()
+	return s.underWay.Load() < min(most, limit.Min) || g.underWay() < most
 }
 
 // tryEnter admits a request that need not wait.

@@ -134,10 +134,14 @@ func (t *Ticket) BeginWait() (end func()) {
 
 // Leave ends a request, and empties the Ticket for the next.
 func (t *Ticket) Leave() {
+	hungUp := t.caller != nil && t.caller.Err() == context.Canceled
 	for i := range t.shares {
 		s := &t.shares[i]
-		if s.waiter != nil && t.caller != nil && t.caller.Err() == context.Canceled {
+		if hungUp && s.waiter != nil {
 			s.gate.controller.noteHangUp(s)
+		}
+		if hungUp && t.entered == len(t.shares) {
+			s.gate.cut()
 		}
 		if i < t.entered {
 			s.gate.leave(s.size, s.weight)

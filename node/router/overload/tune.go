@@ -38,6 +38,15 @@ func (g *gate) noteWait(wait time.Duration) {
 	}
 }
 
+// cut says that a client has hung up on a request that had passed.
+func (g *gate) cut() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.tuner.state = limit.Cut(g.tuner.state, g.underWay())
+	g.limit.Store(g.tuner.state.Limit)
+	g.startTuning()
+}
+
 // overloaded says whether the limit has lately been lowered, or is about to be.
 func (g *gate) overloaded() bool {
 	g.mu.Lock()
@@ -57,7 +66,7 @@ func (g *gate) tick() {
 	if latency, flight, ended := g.meter.advance(time.Duration(t.state.Target())); ended {
 		g.endPeriod(latency, flight)
 	}
-	if t.period.Full || t.overloaded() || t.state.Limit > limit.Min {
+	if t.period.Full || t.overloaded() || !t.state.AtRest() {
 		time.AfterFunc(tickEvery, g.tick)
 	} else {
 		g.rest()

@@ -8,7 +8,6 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/transport"
 	"shardkv/internal/wave"
-	"shardkv/node/router/overload"
 	"shardkv/node/router/segment"
 )
 
@@ -42,13 +41,6 @@ func (m *message) recycle() {
 	request := wave.Request{Since: m.request.Since[:0], TermsOf: m.request.TermsOf[:0]}
 	*m = message{segs: m.segs[:0], reads: m.reads[:0], from: m.from[:0], request: request, termsTo: m.termsTo[:0]}
 	messagePool.Put(m)
-}
-
-func (m *message) class() overload.Class {
-	if m.reserved != 0 { // A large read takes long without any load.
-		return overload.Unmetered
-	}
-	return overload.Reads
 }
 
 // fill takes reads from the message's segments, in order, up to the first that does

@@ -8,6 +8,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/internal/shard"
 	"shardkv/node/router/delivery"
+	"shardkv/node/router/overload"
 	"shardkv/node/router/segment"
 )
 
@@ -88,7 +89,7 @@ func (o *outbox) tryReplica(m *message, how Balance) bool {
 
 func (o *outbox) askReplica(node string, m *message) ([]group.ReadReply, error) {
 	ctx := o.set.replicaTimers.Next()
-	timing := o.set.dispatcher.Gates().Time(o.gid, m.class(), m.queuedAt)
+	timing := o.set.dispatcher.Gates().Time(o.gid, overload.Reads, m.queuedAt)
 	replies, err := o.set.cfg.Sender.ReadReplica(ctx, node, o.gid, m.reads)
 	timing.End(err == nil)
 	if err == nil {

@@ -9,6 +9,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/shard"
 	"shardkv/node/router/delivery"
+	"shardkv/node/router/overload"
 	"shardkv/node/router/segment"
 )
 
@@ -87,7 +88,7 @@ func (set *Set) skipLate(segs []*segment.Segment, cutoff time.Time) []*segment.S
 // readLeader has the group's leader execute a message.
 func (o *outbox) readLeader(m *message) {
 	set, way := o.set, Forwarded
-	call := delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.by.Until, Class: m.class(), QueuedAt: m.queuedAt}
+	call := delivery.Message{Group: o.gid, Len: len(m.reads), Until: m.by.Until, Class: overload.Reads, QueuedAt: m.queuedAt}
 	replies, failure := delivery.Call(set.dispatcher, call,
 		func(i int) shard.ID { return m.reads[i].Shard },
 		func(ctx context.Context, node string) ([]group.ReadReply, error) {

@@ -14,8 +14,11 @@ package limit
 // Duration is a time.Duration, which a pure package cannot import.
 type Duration int64
 
-// Min is the lowest limit, as a weight.
-const Min = 1024
+// Limits are weights. A gate begins at Min, and only Cut takes it below that, down to lowest.
+const (
+	Min    = 1024
+	lowest = 32
+)
 
 const (
 	millisecond Duration = 1e6
@@ -27,6 +30,8 @@ const (
 	overshoot = 1.1
 	// An overloaded group has its limit halved more often than once in so many periods.
 	overloadedPeriods = 6
+	cutFactor         = 4
+	periodsPerCut     = 12
 	// runQueuePasses is about how often a message waits for the node's processor.
 	runQueuePasses = 3
 	// A limit that has made nobody wait for forgetAfter falls to twice what was used, since the next
@@ -56,6 +61,8 @@ type State struct {
 	overloadedPeriods int
 	overloadedFor     Duration
 
+	uncutPeriods int // counts down from the last Cut
+
 	// Since the gate was last full.
 	calm Duration
 	peak int64
@@ -70,10 +77,25 @@ func (s State) Target() Duration { return min(maxTarget, s.timeout/10) }
 // Overloaded says whether the limit has lately been lowered.
 func (s State) Overloaded() bool { return s.overloadedPeriods > 0 || s.overloadedFor > 0 }
 
+// AtRest says whether the State has nothing to remember.
+func (s State) AtRest() bool { return s.Limit == Min && !s.Overloaded() && s.uncutPeriods == 0 }
+
+// Cut returns the State after a client has hung up on a request that had passed. Requests may be so costly that
+// even Min is seconds of work, which passes for a slow group as long as it stays under way. A deep cut shows
+// what the work really takes. A group that is only slow recovers from that, since cuts are rare.
+func Cut(s State, underWay int64) State {
+	if s.uncutPeriods == 0 {
+		s.Limit = max(min(s.Limit, underWay)/cutFactor, lowest)
+		s.uncutPeriods = periodsPerCut
+	}
+	return s
+}
+
 // Next returns the State after a period.
 func Next(s State, p Period) State {
 	s.overloadedPeriods = max(s.overloadedPeriods-1, 0)
 	s.overloadedFor = max(s.overloadedFor-p.Length, 0)
+	s.uncutPeriods = max(s.uncutPeriods-1, 0)
 	if p.Latency > 0 {
 		// Even in a queue that always empties, a request may wait for the flight of the message before it.
 		work := min(p.Latency, 2*p.Flight)
@@ -81,7 +103,7 @@ func Next(s State, p Period) State {
 	}
 	switch {
 	case s.waitsTooLong(p):
-		s.Limit = max(s.Limit/2, Min)
+		s.Limit = halve(s.Limit)
 		s.overloadedPeriods = overloadedPeriods
 		s.overloadedFor = s.timeout / 2
 	case p.Full:
@@ -90,6 +112,13 @@ func Next(s State, p Period) State {
 		s.Limit = int64(float64(passed) * min(growth, maxGrowth))
 	}
 	return s.forget(p)
+}
+
+func halve(limit int64) int64 {
+	if limit < Min {
+		return max(limit/2, lowest)
+	}
+	return max(limit/2, Min)
 }
 
 func (s State) waitsTooLong(p Period) bool {
@@ -123,7 +152,7 @@ func (s State) toleratedWait() Duration {
 	return min(max(work/2, s.Target()-work), s.timeout/2-work)
 }
 
-// forget lowers a limit that has long been larger than the load needs.
+// forget takes a limit towards Min once it has long made nobody wait.
 func (s State) forget(p Period) State {
 	s.calm += p.Length
 	s.peak = max(s.peak, p.UnderWay)
