@@ -8,7 +8,7 @@ import (
 // pacing is what the Scheduler knows of one run.
 type pacing struct {
 	ctx      context.Context
-	began    time.Time // It moves on by each wait for a quantum or a key.
+	began    time.Time // It moves on by each wait for a quantum, and each long one for a key.
 	left     int       // steps of the present quantum
 	computed int       // steps so far
 	stage    stage

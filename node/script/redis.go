@@ -131,9 +131,10 @@ func (in *interpreter) execute(t *lua.Thread) kv.Reply {
 	if fetched || took > stall {
 		t.Extend(took)
 	}
-	if fetched {
+	if fetched && took > slowAfter/2 { // It has met an election or a lock, which does not make the script slow.
 		in.began = in.began.Add(took)
-	} else {
+	}
+	if !fetched {
 		in.spend(int(took / stepTime)) // It may have computed all that time.
 	}
 	in.stopIfTold()
