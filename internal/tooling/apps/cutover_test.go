@@ -23,7 +23,7 @@ const (
 
 var sourceKeys = flag.Int("keys", 20_000, "keys in the source of BenchmarkCutover")
 
-// BenchmarkCutover moves in from a Redis that takes writes, as docs/moving.md says, and out
+// BenchmarkCutover moves in from a Redis that takes writes, as docs/import.md says, and out
 // again. It reports the time from the writers' stop to the end of import --follow, and the
 // time and peak memory of each command. Every copy must pass import --check.
 func BenchmarkCutover(b *testing.B) {

@@ -16,14 +16,15 @@ import (
 	"shardkv/internal/tooling/harness"
 )
 
-// TestSidekiqInAndOut runs the shardkv commands of docs/moving.md, in their order.
+// TestSidekiqInAndOut runs the shardkv commands of "Move a running program", in their order.
 func TestSidekiqInAndOut(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "moving.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "import.md"))
 	must(t, err)
+	_, section, _ := strings.Cut(string(page), "## Move a running program")
 	first, second, node := startRedis(t), startRedis(t), startCluster(t).Nodes[0]
 	hosts := strings.NewReplacer("old-redis:6379", first, "new-redis:6379", second)
 	var steps [][]string
-	for _, line := range regexp.MustCompile(`(?m)^ *shardkv (.*)$`).FindAllStringSubmatch(string(page), -1) {
+	for _, line := range regexp.MustCompile(`(?m)^ *shardkv (.*)$`).FindAllStringSubmatch(section, -1) {
 		steps = append(steps, strings.Fields(hosts.Replace(line[1])))
 	}
 	if len(steps) != 4 {
