@@ -20,15 +20,19 @@ const (
 	statusExpired = 4
 )
 
+// sameExpiry is how far apart the expiries of one request's calls may be.
+const sameExpiry = lateTimeout / 8
+
 // callHolder stands before the peer ports of a cluster, and holds chosen calls back. All others
 // pass, so that a request gets as far as the call that changes something.
 type callHolder struct {
-	mu      sync.Mutex
-	from    string         // the id of a node
-	kind    transport.Kind // 0 holds none
-	text    string         // that a held call contains
-	held    map[callID][]byte
-	answers []byte // the status of each released call
+	mu          sync.Mutex
+	from        string         // the id of a node
+	kind        transport.Kind // 0 holds none
+	text        string         // that a held call contains
+	held        map[callID][]byte
+	firstExpiry map[peerLink]uint64 // of the held calls, in ms of the receiver's clock
+	answers     []byte              // the status of each released call
 }
 
 type peerLink struct {
@@ -45,6 +49,7 @@ func (h *callHolder) choose(from string, kind transport.Kind, text string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.from, h.kind, h.text = from, kind, text
+	h.firstExpiry = map[peerLink]uint64{}
 }
 
 // state returns the number of held calls that have no answer, and the status of the others.
@@ -111,10 +116,17 @@ func (h *callHolder) relay(client net.Conn, target string) {
 }
 
 func (h *callHolder) holdsCall(link peerLink, r *wire.Reader, rest []byte) bool {
-	number, kind, _, body, _ := r.Uvarint(), r.Byte(), r.Uvarint(), r.Bytes(), r.Uvarint()
+	number, kind, _, body, expiry := r.Uvarint(), r.Byte(), r.Uvarint(), r.Bytes(), r.Uvarint()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if link.from != h.from || transport.Kind(kind) != h.kind || !bytes.Contains(body, []byte(h.text)) {
+		return false
+	}
+	// A node fences a write as soon as its time is up. That call has a later expiry, and must pass.
+	first, again := h.firstExpiry[link]
+	if !again {
+		h.firstExpiry[link] = expiry
+	} else if kind == byte(dataCall) && h.text == "" && expiry > first+uint64(sameExpiry.Milliseconds()) {
 		return false
 	}
 	h.held[callID{link, number}] = rest[:len(rest)-r.Len()]

@@ -134,7 +134,7 @@ func (w *lateWorld) try(t *testing.T, row lateRequest) {
 // command line would wait for up to a minute, so it is interrupted.
 func (w *lateWorld) giveUp(t *testing.T, row lateRequest) {
 	conn := &harness.Client{Addr: w.sender.Client}
-	defer conn.Close() // This makes the node fence the request, and that call must not be held.
+	defer conn.Close()
 	w.holder.choose(w.senderID(t), row.kind, row.text)
 	defer w.holder.choose("", 0, "")
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -152,7 +152,7 @@ func (w *lateWorld) giveUp(t *testing.T, row lateRequest) {
 	if strings.HasPrefix(row.request, "$") {
 		interrupt()
 		client.Wait()
-		<-time.After(max(lateTimeout, row.timeout))
+		<-time.After(max(lateTimeout, row.timeout) + sameExpiry) // The fence that the interruption causes may be held too.
 	}
 }
 
