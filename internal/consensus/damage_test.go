@@ -154,7 +154,8 @@ func TestDamagedAppliedEntryBlocksNoElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		l := w.form("a", "b", "c")
-		best, behind := w.others(l)[0], w.others(l)[1]
+		followers := w.others(l)
+		best, behind := followers[0], followers[1]
 		w.propose(l, "applied")
 		w.same("applied")
 		if err := w.replicas[best].checkpoint(); err != nil {
