@@ -141,7 +141,7 @@ func library(imp string) string {
 // TestPure keeps clocks, disks, networks and goroutines out of the core.
 func TestPure(t *testing.T) {
 	graph := imports(t)
-	pure := []string{"internal/version", "internal/wire", "internal/logtime", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "internal/txn/series", "internal/wave", "internal/base/libm", "node/router/contention", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/databases", "internal/reconcile", "ctrler/planner/layout", "internal/consensus/history", "internal/diskspace", "ctrler/planner/affinity", "internal/settings", "ctrler/permit", "internal/cache", "ctrler/planner", "internal/backup", "internal/standby", "internal/changes", "node/messaging/gaps", "node/messaging/interest", "node/messaging/presence", "node/redis/plan", "node/router/overload/limit"}
+	pure := []string{"internal/version", "internal/wire", "internal/logtime", "internal/shard", "internal/base/glob", "internal/rdb", "internal/kv", "internal/txn", "internal/txn/series", "internal/wave", "internal/base/libm", "node/router/contention", "ctrler/placement", "ctrler/promise", "migrate", "group/machine", "group/databases", "internal/reconcile", "ctrler/planner/layout", "internal/consensus/history", "internal/diskspace", "ctrler/planner/affinity", "internal/settings", "internal/feed", "ctrler/permit", "internal/cache", "ctrler/planner", "internal/backup", "internal/standby", "internal/changes", "node/messaging/gaps", "node/messaging/interest", "node/messaging/presence", "node/redis/plan", "node/router/overload/limit"}
 	for pkg := range graph {
 		if strings.HasPrefix(pkg, module+"internal/kv/") {
 			pure = append(pure, strings.TrimPrefix(pkg, module))

@@ -94,6 +94,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"forward", "node/redis/forward", `\.maxPerMessage$`},
 	{"settings", "internal/settings", `\.Max(UserRecords|UserBytes|CacheSize)$`},
 	{"cache", "internal/cache", `\.(MaxVictims|slackDivisor)$`},
+	{"feed", "internal/feed", `\.(Max|Min)[A-Z]`},
 	{"shard", "internal/shard", `\.MaxPattern(s|Bytes)$`},
 	{"wave", "internal/wave", `\.maxList$`},
 
