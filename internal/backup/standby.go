@@ -7,6 +7,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/standby"
+	"shardkv/internal/version"
 	"shardkv/internal/wire"
 )
 
@@ -44,7 +45,8 @@ func (req RoleRequest) Command(s shard.ID) kv.Command {
 // Site describes a cluster as a primary or a standby.
 type Site struct {
 	Cluster  string          `json:"cluster"`
-	Nodes    []string        `json:"nodes"` // as in a Cut
+	Version  version.Cluster `json:"version,omitempty"` // 0 at a node of release 0.8.0
+	Nodes    []string        `json:"nodes"`             // as in a Cut
 	Families *shard.Families `json:"key_families,omitempty"`
 	Followed bool            `json:"followed"`         // `backup follow` has been heard in time
 	Shards   standby.Shards  `json:"shards,omitempty"` // none after a change

@@ -118,7 +118,9 @@ func (all Shards) Discard() Shards { return all.next(func(s *State) { *s = State
 
 // Demote closes a primary. A final point that is not zero must be of a cut that followed these states.
 func (all Shards) Demote(final Point) Shards {
-	return all.next(func(s *State) { *s = State{Role: Demoted, Point: s.Point, Run: Run{Target: final}} })
+	return all.next(func(s *State) {
+		*s = State{Role: Demoted, Point: s.Point, Run: Run{Target: final}, Registration: s.Registration}
+	})
 }
 
 // Final returns the point that the demoted shards were saved as, or zero. The destination may lack it.
@@ -168,7 +170,19 @@ func (all Shards) Finish(run Run) Shards {
 }
 
 // Open opens all shards.
-func (all Shards) Open() Shards { return all.next(func(s *State) { *s = State{Point: s.Point} }) }
+func (all Shards) Open() Shards {
+	return all.next(func(s *State) { *s = State{Point: s.Point, Registration: s.Registration} })
+}
+
+// Registered says whether the shards know of a standby. Both sites are then at cluster version 9.
+func (all Shards) Registered() bool {
+	return !slices.ContainsFunc(all, func(s State) bool { return s.Registration != Registered })
+}
+
+// Register changes only the registration.
+func (all Shards) Register(r Registration) Shards {
+	return all.next(func(s *State) { s.Registration = r })
+}
 
 // Owner is what a destination says of the clusters that have saved points there.
 type Owner struct {

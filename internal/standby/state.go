@@ -24,6 +24,16 @@ const (
 	roles
 )
 
+// Registration says whether a primary has a standby. Its numbers are part of the log's format.
+type Registration uint8
+
+// All but Unregistered exist from cluster version 9 on.
+const (
+	Unregistered Registration = iota
+	Registered
+	Forgotten // `backup follow` has yet to remove the registration from the destination
+)
+
 // Point names a restore point. The zero value is none.
 type Point struct {
 	Number  int64  `json:"number"`
@@ -51,6 +61,8 @@ type State struct {
 	// Stale says that the shard has applied its points by a wrong clock, and needs a reload.
 	// It exists from cluster version 9 on.
 	Stale bool `json:"stale,omitzero"`
+
+	Registration Registration `json:"registration,omitzero"`
 }
 
 // Closed says whether the shard refuses clients.
@@ -91,12 +103,13 @@ func (s State) MarkStale() State {
 const (
 	flagReload = 1 << iota
 	flagStale
+	flagRegistration // the unit of a Registration
 )
 
 // Append appends the encoding of s.
 func (s State) Append(b []byte) []byte {
 	b = wire.AppendUvarints(b, uint64(s.Role), s.Term, uint64(s.Run.First), uint64(s.Steps))
-	var flags uint64
+	flags := flagRegistration * uint64(s.Registration)
 	if s.Run.Reload {
 		flags |= flagReload
 	}
@@ -114,7 +127,8 @@ func ReadState(r *wire.Reader) (s State) {
 	s.Steps = r.Int(math.MaxInt)
 	s.Point = readPoint(r)
 	s.Run.Target = readPoint(r)
-	flags := r.Int(flagReload | flagStale)
+	flags := r.Int(flagReload | flagStale | flagRegistration*int(Forgotten))
+	s.Registration = Registration(flags / flagRegistration)
 	s.Run.Reload = flags&flagReload != 0
 	s.Stale = flags&flagStale != 0
 	return s

@@ -69,4 +69,5 @@ const (
 	Machines         = V9 // The planner does not know which nodes share a machine.
 	NumberedMessages = V9 // A node cannot tell that it has missed published messages.
 	SeededUsers      = V9 // A user with `stored` is a user of the file.
+	Terms            = V9 // No standby registers, and the catalog alone names the owner of a destination.
 )

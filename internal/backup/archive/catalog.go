@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"time"
+
+	"shardkv/internal/version"
 )
 
 const (
@@ -26,6 +28,9 @@ type catalog struct {
 
 	// Former has the time in ms of the last point of each cluster that a promotion has replaced. Since format 6.
 	Former map[string]int64 `json:"former,omitempty"`
+
+	// ClusterVersion is that of the Cluster, from 9 on. Release 0.8.0 ignores and drops it.
+	ClusterVersion version.Cluster `json:"cluster_version,omitempty"`
 
 	InSeries bool   `json:"in_series,omitempty"` // the newest catalog is in catalogsDir, and manifest.json only a copy
 	Replaces string `json:"replaces,omitempty"`  // the checksum of a manifest.json that is older than the series

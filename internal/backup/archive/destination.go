@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"shardkv/internal/version"
 )
 
 // destination is a storage of restore points that this process has locked. One goroutine
@@ -104,6 +106,13 @@ func (d *destination) claim(ctx context.Context, cluster string) error {
 	return err
 }
 
+// noteVersion has the next catalog tell a standby that the owner is finalized.
+func (d *destination) noteVersion(v version.Cluster) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.catalog.ClusterVersion = v
+}
+
 // takeOver is claim for a cluster that is promoted. The catalog's format keeps older releases away,
 // whose followers would not close their cluster.
 func (d *destination) takeOver(ctx context.Context, cluster string, newest Point) error {
@@ -113,7 +122,7 @@ func (d *destination) takeOver(ctx context.Context, cluster string, newest Point
 		}
 		d.catalog.Former[former] = newest.Time.UnixMilli()
 	}
-	d.catalog.Version = withCopies
+	d.catalog.Version = max(d.catalog.Version, withCopies)
 	d.catalog.Cluster = cluster
 	d.catalog.Newest = newest.name()
 	return d.claim(ctx, cluster)
@@ -179,7 +188,7 @@ func (d *destination) commitCopy(ctx context.Context, m *manifest) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.guard(ctx, func(ctx context.Context) error {
-		d.catalog.Version = withCopies
+		d.catalog.Version = max(d.catalog.Version, withCopies)
 		if err := d.writer.write(ctx, d.catalog); err != nil {
 			return err
 		}

@@ -100,6 +100,9 @@ func (f *follower) readRole(ctx context.Context) error {
 	case f.pending != nil && !s.endsAt(&f.pending.manifest): // The other site would trust the final point.
 		return errRoleChanged
 	}
+	if err := f.acceptRegistration(ctx, s); err != nil {
+		return err
+	}
 	f.demoted = nil
 	if s.Shards.Role() == standby.Demoted {
 		f.demoted = s

@@ -110,7 +110,7 @@ func (d *destination) sweep(ctx context.Context, unwanted func(number int64, nam
 		removers.SetLimit(smallRequests)
 		for _, name := range names {
 			if number, ok := pointNumber(dir, name); ok && unwanted(number, name) {
-				removers.Go(func() error { return d.remove(ctx, dir+name) })
+				removers.Go(func() error { return removeFile(ctx, d.storage, dir+name) })
 			}
 		}
 		if err := removers.Wait(); err != nil {
@@ -120,11 +120,11 @@ func (d *destination) sweep(ctx context.Context, unwanted func(number int64, nam
 	return nil
 }
 
-func (d *destination) remove(ctx context.Context, name string) error {
+func removeFile(ctx context.Context, s Storage, name string) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := d.storage.remove(ctx, name); !errors.Is(err, fs.ErrNotExist) {
+	if err := s.remove(ctx, name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

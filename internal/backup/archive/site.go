@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/standby"
+	"shardkv/internal/version"
 )
 
 var errDeposed = errors.New("another cluster has taken over the destination, and this one may have writes that no point has: " +
@@ -74,7 +75,8 @@ func (s *site) change(ctx context.Context, next standby.Shards, empty backup.Rep
 // head is the end of a destination's history.
 type head struct {
 	standby.Owner
-	newest manifest
+	newest  manifest
+	version version.Cluster // of the owner; 0 below 9
 }
 
 func (m *manifest) standbyPoint() standby.Point {
@@ -111,7 +113,7 @@ func headAt(ctx context.Context, s Storage, c catalog, newest Point) (head, erro
 		m.Summary = Summary{ID: newest.ID, Time: newest.Time, Keys: newest.Keys, StoredBytes: newest.StoredBytes}
 		m.lineage = lineage{Number: newest.number, Base: newest.base}
 	}
-	return head{standby.Owner{Cluster: c.Cluster, Final: m.Final && m.Cluster == c.Cluster, Former: c.Former}, m}, err
+	return head{standby.Owner{Cluster: c.Cluster, Final: m.Final && m.Cluster == c.Cluster, Former: c.Former}, m, c.ClusterVersion}, err
 }
 
 // settle makes a standby of a demoted cluster, if the destination has its final point.

@@ -34,6 +34,7 @@ type simGroup struct {
 type simCluster struct {
 	w       *standbyWorld
 	id      string
+	version version.Cluster // as follow is told
 	groups  map[shard.GID]*simGroup
 	config  shard.Config
 	seq     uint64
@@ -45,7 +46,7 @@ type simCluster struct {
 }
 
 func newSimCluster(w *standbyWorld, id string, groups int) *simCluster {
-	c := &simCluster{w: w, id: id, groups: map[shard.GID]*simGroup{}, pins: map[uint64]map[shard.GID]backup.Pin{}}
+	c := &simCluster{w: w, id: id, version: version.Latest, groups: map[shard.GID]*simGroup{}, pins: map[uint64]map[shard.GID]backup.Pin{}}
 	c.config = shard.Config{Num: 1, Groups: map[shard.GID]shard.Group{}}
 	for s := range simShards {
 		gid := shard.GID(1 + s%groups)
@@ -229,7 +230,7 @@ func (c *simCluster) role(req backup.RoleRequest, site *backup.Site) error {
 	if req.Next != nil {
 		return c.changeRoles(req)
 	}
-	*site = backup.Site{Cluster: c.id, Followed: time.Now().Before(c.overdue)}
+	*site = backup.Site{Cluster: c.id, Version: c.version, Followed: time.Now().Before(c.overdue)}
 	for s, state := range c.states() {
 		if c.config.Owners[s] == c.down {
 			continue

@@ -207,8 +207,11 @@ func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
 		w.newest = h.newest.Number
 		w.advanced = time.Now()
 	}
+	unregistered := s.register(ctx, h) // Points are applied all the same.
 	current, err = s.catchUp(ctx, h)
 	switch {
+	case current && unregistered != nil:
+		return true, fmt.Errorf("the standby cannot register with the primary: %w", unregistered)
 	case !current || time.Since(w.advanced) < w.silence:
 		return current, err
 	case h.Final:

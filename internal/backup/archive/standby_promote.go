@@ -53,10 +53,11 @@ func Promote(ctx context.Context, o Options, force bool) (Promotion, error) {
 type promoter struct {
 	*site
 	Promotion
-	force  bool
-	dest   *destination // nil until it is locked
-	newest Point
-	last   standby.Point // the newest with the old primary's writes; zero until noteLoss
+	force      bool
+	dest       *destination // nil until it is locked
+	newest     Point
+	hasStandby bool          // the old primary becomes one, and both sites are at cluster version 9
+	last       standby.Point // the newest with the old primary's writes; zero until noteLoss
 }
 
 func (p *promoter) promote(ctx context.Context) error {
@@ -109,7 +110,11 @@ func (p *promoter) promote(ctx context.Context) error {
 	if err := p.dest.check(ctx); err != nil {
 		return err
 	}
-	return p.change(ctx, p.Shards.Open(), nil)
+	open := p.Shards.Open()
+	if p.hasStandby {
+		open = open.Register(standby.Registered)
+	}
+	return p.change(ctx, open, nil)
 }
 
 func (p *promoter) checkOwner(h head) error {
@@ -158,6 +163,7 @@ func (p *promoter) noteLoss(ctx context.Context, h head) error {
 	p.last = last.standbyPoint()
 	p.Promotion.Point = pointTime(p.last)
 	p.WritesLost = !last.Final || h.NeedsForce(p.id())
+	p.hasStandby = !p.WritesLost && last.Cluster != p.id() && p.bothFinalized(h)
 	return nil
 }
 
@@ -173,6 +179,9 @@ func (p *promoter) takeOver(ctx context.Context, h head) error {
 	}
 	if err := p.change(ctx, p.Shards.Become(standby.Promoting), nil); err != nil {
 		return err
+	}
+	if !p.bothFinalized(h) {
+		p.dest.noteVersion(0) // Its follower tells the version of this cluster.
 	}
 	if err := p.dest.takeOver(ctx, p.id(), p.newest); err != nil {
 		return err

@@ -23,6 +23,8 @@ type Writer struct {
 	longest time.Duration // that a point of this Writer has taken
 
 	demoted *site // set if the next point is the cluster's final one
+	// hasStandby says that one has registered, so both sites are at cluster version 9.
+	hasStandby bool
 
 	newest  Point        // zero at an empty destination
 	parent  *pinnedPoint // the newest point, if this Writer saved or resumed it

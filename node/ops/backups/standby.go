@@ -28,6 +28,7 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 		site.Shards, err = s.readRoles(ctx, s.allShards())
 	}
 	site.Cluster = s.cfg.Cluster()
+	site.Version = s.cfg.Net.Version()
 	site.Nodes = s.httpAddresses()
 	site.Families = s.cfg.Peers.Config().Families
 	site.Followed = s.known().Points.Overdue > s.cfg.Wall()

@@ -1,0 +1,88 @@
+package archive
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"shardkv/internal/standby"
+	"shardkv/internal/version"
+)
+
+const standbysDir = "standbys/"
+
+// registration is the file by which a standby tells the primary that it exists, and that both are at
+// cluster version 9. Its name has the cluster's id and the content's checksum, so it is never overwritten.
+type registration struct {
+	Cluster string `json:"cluster"`
+}
+
+// bothFinalized says whether the destination may get files that release 0.8.0 does not know.
+func (s *site) bothFinalized(h head) bool {
+	return min(s.Version, h.version) >= version.Terms
+}
+
+// register keeps a standby's registration at the destination.
+func (s *site) register(ctx context.Context, h head) error {
+	if !s.bothFinalized(h) || h.Cluster == s.id() {
+		return nil
+	}
+	data, _ := json.Marshal(registration{Cluster: s.id()}) // it has only strings
+	name := fmt.Sprintf("%s-%.16s.json", s.id(), checksum(data))
+	own, _, err := s.listRegistrations(ctx)
+	if err != nil || slices.Contains(own, name) {
+		return err
+	}
+	if err := s.Storage.put(ctx, standbysDir+name, data); err != nil {
+		return err
+	}
+	return s.removeRegistrations(ctx, own)
+}
+
+// listRegistrations returns the names in standbysDir of this cluster, and those of others.
+func (s *site) listRegistrations(ctx context.Context) (own, others []string, err error) {
+	names, err := s.Storage.list(ctx, standbysDir)
+	for _, name := range names {
+		switch {
+		case !strings.HasSuffix(name, ".json"): // It is being written.
+		case strings.HasPrefix(name, s.id()+"-"):
+			own = append(own, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	return own, others, err
+}
+
+func (s *site) removeRegistrations(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if err := removeFile(ctx, s.Storage, standbysDir+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// acceptRegistration records in a primary's shards that a standby has registered at the Writer's destination.
+func (w *Writer) acceptRegistration(ctx context.Context, s *site) error {
+	if s.Version < version.Terms {
+		return nil
+	}
+	w.dest.noteVersion(s.Version)
+	w.hasStandby = s.Shards.Registered()
+	if w.hasStandby {
+		return nil
+	}
+	_, others, err := s.listRegistrations(ctx)
+	if err != nil || len(others) == 0 {
+		return err
+	}
+	if err := s.change(ctx, s.Shards.Register(standby.Registered), nil); err != nil {
+		return err
+	}
+	w.hasStandby = true
+	s.note("a standby has registered")
+	return nil
+}
