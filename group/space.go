@@ -47,6 +47,10 @@ func (g *Group) DiskHangs() { g.disks.Alarm.Wake() }
 
 // executeShort is Execute while space is short.
 func (g *Group) executeShort(ctx context.Context, batches []machine.Batch, why string, all bool) ([]machine.BatchReply, error) {
+	if rows, p, err := g.view(); err == nil { // A replica without a view executes nothing.
+		precheck.TrimRecords(p.View, rows, batches)
+		rows.Close()
+	}
 	replies, refused, err := precheck.Refuse(g.published.Load().View, batches, why, all, g.isRepeated, func(pass []machine.Batch) ([]machine.BatchReply, error) {
 		return g.execute(ctx, pass)
 	})

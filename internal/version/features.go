@@ -60,6 +60,7 @@ const (
 	SeparateValues = V8 // A long string or hash value shares a row with its expiry, and is written again when that changes.
 	Standby        = V8 // A cluster cannot be demoted, and does not close when another takes over its destination.
 
+	BriefRecords     = V9 // On a short disk, a logged command keeps its whole reply in the record of ONCE.
 	CheckedWalks     = V9 // A script cannot hold a pattern, so its walks are atomic only against other walks.
 	ClockOffset      = V9 // Log time that is ahead of the clocks stops until they catch up.
 	Feeds            = V9 // No feed can be created.
@@ -68,6 +69,8 @@ const (
 	LogConflicts     = V9 // Replicas do not introduce themselves with the history of their logs.
 	Machines         = V9 // The planner does not know which nodes share a machine.
 	NumberedMessages = V9 // A node cannot tell that it has missed published messages.
+	ParkedHints      = V9 // A closed shard visits the expired collections that it keeps every second.
+	ReplacedRecords  = V9 // The records of ONCE outlast a restore and a standby's new copy.
 	SeededUsers      = V9 // A user with `stored` is a user of the file.
 	Terms            = V9 // No standby registers, and the catalog alone names the owner of a destination.
 )
