@@ -182,8 +182,10 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, reserved txn.Reserved, limit int
 		}
 		switch val, ok := readValue(tx, data, value); {
 		case !ok:
-		case kv.Expired(val, m.clock) && m.lockedRow(data), m.holdsExpired(s, val):
+		case kv.Expired(val, m.clock) && m.lockedRow(data):
 			m.putHint(tx, data, m.clock+lockedRecheck)
+		case m.holdsExpired(s, val):
+			m.putHint(tx, data, m.nextHeldVisit())
 		case kv.Expired(val, m.clock) && data[0] == watchRow:
 			tx.Delete(data)
 		case kv.Expired(val, m.clock):

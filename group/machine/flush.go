@@ -46,11 +46,14 @@ func (m *Machine) executeFlush(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 
 // flush empties databases of a shard, all or none, and returns kv.FlushDone or why not.
 // Each goes on in a free prefix, and Ticks delete the rows of its former one. Watch rows can stay,
-// since EXEC also checks that a key still exists.
+// since EXEC also checks that a key still exists. Of kv.FunctionDB it deletes the idempotency records.
 func (m *Machine) flush(tx Tx, s shard.ID, dbs kv.DBSet) int64 {
 	t := m.table(s)
 	if m.awaitLocks(s, t, dbs) {
 		return m.lockedAnswer(s, dbs)
+	}
+	if dbs.Has(kv.FunctionDB) && m.version >= version.ReplacedRecords && !m.dropRecords(tx, s) {
+		return kv.FlushBehind
 	}
 	var used []uint8
 	for db := range t.Used().All() {
@@ -96,6 +99,24 @@ func (m *Machine) flush(tx Tx, s shard.ID, dbs kv.DBSet) int64 {
 		m.hintTable(tx, s)
 	}
 	return kv.FlushDone
+}
+
+// dropRecords deletes the next idempotency records of a shard, and says whether none is left.
+func (m *Machine) dropRecords(tx Tx, s shard.ID) (done bool) {
+	prefix := appendKeyPrefix(nil, s, m.state.Shards[s].Birth, databases.Prefix{DB: kv.FunctionDB})
+	var names [][]byte
+	budget := cleanupRows
+	tx.Scan(prefix, prefix, func(row, value []byte) bool {
+		if name := row[len(prefix)+hashLen:]; kv.IsRecord(kv.FunctionDB, name) {
+			names = append(names, slices.Clone(name))
+			budget -= 1 + len(value)>>10
+		}
+		return budget > 0
+	})
+	for _, name := range names {
+		m.write(tx, s, kv.Write{DB: kv.FunctionDB, Key: name, Delete: true}, 0)
+	}
+	return budget > 0
 }
 
 // awaitLocks says whether intents lock keys in some databases of a shard, and keeps new ones

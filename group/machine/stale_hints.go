@@ -67,7 +67,7 @@ func (m *Machine) sweptHintRows() int {
 }
 
 // sweepHints deletes the next hints of keys that are gone. From cluster version 5 on it also
-// leaves each key only one far hint. It returns what is left of a budget of rows.
+// leaves each key only one far hint, and from 9 on none that comes late. It returns what is left of a budget of rows.
 func (m *Machine) sweepHints(tx Tx, s shard.ID, t *databases.Table, budget int) int {
 	prefix, last := prefixOf(hintRow, s, m.state.Shards[s].Birth), t.Sweep
 	var stale [][]byte
@@ -96,7 +96,8 @@ func (m *Machine) sweepHints(tx Tx, s shard.ID, t *databases.Table, budget int) 
 			if next != 0 {
 				t.LiveHints++
 			}
-			if timeOf(at) > m.clock+farHint && timeOf(at) != hintTime(next, m.clock) {
+			parked := m.version >= version.ParkedHints && next != 0 && timeOf(at) > max(next, m.clock)
+			if parked || timeOf(at) > m.clock+farHint && timeOf(at) != hintTime(next, m.clock) {
 				stale = append(stale, slices.Clone(row))
 				misplaced = append(misplaced, visit{target, next})
 			}

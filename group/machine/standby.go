@@ -41,13 +41,21 @@ func (m *Machine) changeRole(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 	if m.role(s).Term != change.Term {
 		return replyStaleTerm
 	}
-	if change.Empty != (kv.DBSet{}) {
-		if answer := m.flush(tx, s, change.Empty); answer != kv.FlushDone {
+	empty := change.Empty
+	if !answersRepeats(m.role(s), m.version) && change.Next.Role == standby.Standby { // Its lost writes are given up.
+		empty.Add(kv.FunctionDB)
+	}
+	if empty != (kv.DBSet{}) {
+		if answer := m.flush(tx, s, empty); answer != kv.FlushDone {
 			return kv.IntReply(answer)
 		}
 	}
 	if key := []byte(kv.FunctionKey); change.Empty.Has(kv.FunctionDB) && m.shardOf(key) == s {
 		m.write(tx, s, kv.Write{DB: kv.FunctionDB, Key: key, Delete: true}, 0)
+	}
+	if m.closed(s) && !change.Next.Closed() && m.version >= version.ParkedHints {
+		m.table(s).BeginSweep() // which brings the parked hints forward
+		m.hintTable(tx, s)
 	}
 	m.setRole(s, change.Next)
 	return kv.IntReply(kv.FlushDone)
@@ -60,8 +68,13 @@ func (m *Machine) setRole(s shard.ID, next standby.State) {
 	m.held = nil
 }
 
-// refusal returns the reply to a command that the role of its shard does not allow. A repeated ONCE
-// gets its stored reply, since its client would otherwise run it again at the other site.
+// answersRepeats says whether a closed shard gives a repeated ONCE its stored reply, so that its client need not
+// go to the other site. A deposed shard does not, since that site may lack the write.
+func answersRepeats(role *standby.State, v version.Cluster) bool {
+	return role.Role != standby.Deposed || v < version.ReplacedRecords
+}
+
+// refusal returns the reply to a command that the role of its shard does not allow.
 func (m *Machine) refusal(s shard.ID, c *kv.Command) (_ kv.Reply, refused bool) {
 	role := m.role(s)
 	switch {
@@ -69,7 +82,7 @@ func (m *Machine) refusal(s shard.ID, c *kv.Command) (_ kv.Reply, refused bool) 
 		return replyStaleTerm, !role.Applies(c.Term())
 	case !role.Closed() || c.Op == kv.OpUpkeep || c.Op == kv.OpSetRole:
 		return kv.Reply{}, false
-	case c.Once != nil:
+	case c.Once != nil && answersRepeats(role, m.version):
 		if stored, repeated := (kv.Env{Version: m.version, Now: m.clock}).Replay(&m.reads, c.Once); repeated {
 			return stored, true
 		}
@@ -82,6 +95,23 @@ func (m *Machine) refusal(s shard.ID, c *kv.Command) (_ kv.Reply, refused bool) 
 func (m *Machine) holdsExpired(s shard.ID, v kv.Value) bool {
 	due := kv.Expired(v, m.clock) || v.FieldTimes().Due(m.clock)
 	return due && m.closed(s) && v.Type != kv.String && !kv.Expired(v, min(m.clock, m.offset.ToLog(m.role(s).PointTime())-heldExpiry))
+}
+
+// nextHeldVisit returns when a Tick returns to a key that holdsExpired. Its hint is parked, so that an idle standby logs nothing.
+func (m *Machine) nextHeldVisit() int64 {
+	if m.version < version.ParkedHints {
+		return m.clock + lockedRecheck
+	}
+	return m.clock + heldExpiry
+}
+
+// refusesRead says whether the role of a shard keeps a transaction from reading a key.
+func (v *View) refusesRead(r Reader, s shard.ID, key kv.Key) bool {
+	if !v.Closed(s) {
+		return false
+	}
+	t := v.table(r, s)
+	return !key.IsRecord() || t == nil || !answersRepeats(&t.Role, v.version)
 }
 
 // Closed says whether a shard refuses clients.

@@ -44,7 +44,7 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 		if q.Kind == txn.LogTime {
 			continue
 		}
-		if v.Closed(s) && !op.Key.IsRecord() { // A repeated ONCE gets its stored reply.
+		if v.refusesRead(r, s, op.Key) {
 			return txn.Answer{Verdict: txn.Closed}
 		}
 		at := v.txns.TimeFor(op.Key, q.Owner, v.clock)

@@ -16,7 +16,7 @@ const (
 const (
 	FlushDone   = iota
 	FlushLocked // a transaction holds one of the keys
-	FlushBehind // it has deleted rows of earlier flushes, of which there are too many
+	FlushBehind // it has deleted rows of earlier flushes or idempotency records, of which there are too many
 	// FlushParts is FlushLocked for transactions in parts, from cluster version 4 on. The number of
 	// their records is added to it, so the reply changes while they make progress.
 	FlushParts

@@ -9,7 +9,7 @@ import (
 type Change struct {
 	Term  uint64
 	Next  State
-	Empty kv.DBSet // kv.FunctionDB stands for the libraries
+	Empty kv.DBSet // kv.FunctionDB stands for the libraries and the records of ONCE
 }
 
 // Command returns the logged write. It is answered as a kv.FlushCommand is, or with kv.TextStaleTerm.

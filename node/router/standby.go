@@ -24,6 +24,7 @@ func (c *Conn) DoInShards(ctx context.Context, cmds []kv.Command, shards []shard
 	}
 	for pause := delivery.FirstPause; ; pause = min(2*pause, longestRetryPause) {
 		var again []int
+		advanced := false
 		for n, reply := range c.sendSome(cmds, shards, left) {
 			i := left[n]
 			replies[i] = reply
@@ -34,13 +35,17 @@ func (c *Conn) DoInShards(ctx context.Context, cmds []kv.Command, shards []shard
 			case reply.Kind == kv.Error:
 				return nil, reply.Err()
 			case reply.Kind == kv.Int && reply.Int != 0:
+				advanced = advanced || reply.Int == kv.FlushBehind
 				again = append(again, i)
 			}
 		}
 		if len(again) == 0 {
 			return replies, nil
 		}
-		if len(again) < len(left) {
+		if advanced {
+			pause = delivery.FirstPause
+		}
+		if advanced || len(again) < len(left) {
 			c.deadline.Progress()
 		}
 		left = again
