@@ -5,8 +5,8 @@ import (
 	"shardkv/internal/shard"
 )
 
-// KeysFrom calls fn for the keys of a shard in all databases, kv.FunctionKey too, until it returns
-// false, whether they are served, locked or expired. It leaves out idempotency records. It begins at a key
+// KeysFrom calls fn for the keys of a shard in all databases, kv.FunctionDB too, until it returns
+// false, whether they are served, locked or expired. It begins at a key
 // that an earlier call has shown, or at the first if from is nil. The slices are valid during the call only.
 func (v *View) KeysFrom(r Reader, s shard.ID, from *kv.Key, fn func(db uint8, key []byte, val kv.Value) bool) {
 	show := func(db uint8, key []byte, val kv.Value, _ bool) bool { return fn(db, key, val) }
@@ -38,8 +38,8 @@ func (v *View) Continues(older *View, s shard.ID, db uint8) bool {
 }
 
 // ChangedKeysFrom is KeysFrom for the keys whose rows have changed since an older view, and for all
-// keys of the databases that do not continue it. A change of an element also changes its key's row.
-func (v *View) ChangedKeysFrom(r Reader, older *View, changed ChangedRows, s shard.ID, from *kv.Key,
+// keys of the databases that are in whole or do not continue it. A change of an element also changes its key's row.
+func (v *View) ChangedKeysFrom(r Reader, older *View, changed ChangedRows, whole kv.DBSet, s shard.ID, from *kv.Key,
 	fn func(db uint8, key []byte, val kv.Value, exists bool) bool) {
 	// Most shards use only database 0, so one scan spares them a scan for each of the others.
 	othersChanged := false
@@ -52,7 +52,7 @@ func (v *View) ChangedKeysFrom(r Reader, older *View, changed ChangedRows, s sha
 	dbs.Add(kv.FunctionDB)
 	for db := range dbs.All() {
 		scan := changed
-		if !v.Continues(older, s, db) {
+		if whole.Has(db) || !v.Continues(older, s, db) {
 			scan = everyRow(r)
 		} else if db != 0 && !othersChanged {
 			continue
@@ -70,16 +70,12 @@ func (v *View) scanKeys(r Reader, scan ChangedRows, s shard.ID, db uint8, from *
 		return true
 	}
 	prefix := v.keyPrefix(s, db)
-	scanned := prefix
-	if db == kv.FunctionDB { // Its other keys are idempotency records.
-		scanned = appendPlace(v.keyPrefix(s, db), []byte(kv.FunctionKey))
-	}
-	start := scanned
+	start := prefix
 	if from != nil && db == from.DB {
 		start = appendPlace(v.keyPrefix(s, db), []byte(from.Name))
 	}
 	more := true
-	scan(scanned, start, func(row, value []byte, exists bool) bool {
+	scan(prefix, start, func(row, value []byte, exists bool) bool {
 		var val kv.Value
 		if exists {
 			val, more = readValue(r, row, value)

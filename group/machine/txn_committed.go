@@ -46,7 +46,6 @@ func (v *View) CommittedKeys(r Reader, s shard.ID, committed func(txn.ID) bool) 
 }
 
 // Locked returns the keys that the intents may write, each once and always in the same order.
-// Like KeysFrom, it leaves out idempotency records.
 func (c *CommittedKeys) Locked() (keys []kv.Key) {
 	for _, rec := range c.view.txns.OfShard(c.shard) {
 		if !c.committed(rec.ID) {
@@ -54,7 +53,7 @@ func (c *CommittedKeys) Locked() (keys []kv.Key) {
 		}
 		for i := range rec.Ops {
 			for first := range c.view.txns.Holders(rec.Ops[i].Key) {
-				if first == rec && rec.Ops[i].Exclusive() && !rec.Ops[i].Key.IsRecord() {
+				if first == rec && rec.Ops[i].Exclusive() {
 					keys = append(keys, rec.Ops[i].Key)
 				}
 				break

@@ -18,6 +18,9 @@ func (p Pin) skippedCaches() settings.Caches {
 
 // skips says whether the export takes a key for absent.
 func (p Pin) skips(db uint8, key []byte, val kv.Value) bool {
+	if kv.IsRecord(db, key) {
+		return !p.Source.Once
+	}
 	c, isCache := p.skippedCaches().Find(db)
 	return isCache && (!c.Volatile || val.ExpireAt != 0) && !IsMarker(db, key)
 }

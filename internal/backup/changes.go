@@ -97,7 +97,11 @@ func (c comparison) lockedKeys() bool {
 
 func (c comparison) storedKeys() bool {
 	done, late := true, false
-	c.View.ChangedKeysFrom(c.Rows, c.parent.View, c.parent.Changed, c.shard, c.at.storedKey(),
+	var whole kv.DBSet
+	if c.Source.Once && !c.parent.Source.Once {
+		whole.Add(kv.FunctionDB)
+	}
+	c.View.ChangedKeysFrom(c.Rows, c.parent.View, c.parent.Changed, whole, c.shard, c.at.storedKey(),
 		func(db uint8, key []byte, val kv.Value, exists bool) bool {
 			done = !late && c.storedKey(db, key, val, exists)
 			if !done {
@@ -110,6 +114,9 @@ func (c comparison) storedKeys() bool {
 }
 
 func (c comparison) storedKey(db uint8, key []byte, val kv.Value, exists bool) bool {
+	if kv.IsRecord(db, key) && !c.Source.Once { // This only spares the lookup.
+		return true
+	}
 	name := kv.Key{DB: db, Name: string(key)}
 	if c.before.Locks(name) || c.after.Locks(name) {
 		return true
@@ -127,7 +134,8 @@ func (c comparison) previous(db uint8, key []byte) (kv.Value, bool) {
 		return kv.Value{}, false
 	}
 	val, exists := c.before.Get(db, key)
-	if !exists || c.parent.skips(db, key, val) {
+	expiredRecord := kv.IsRecord(db, key) && kv.Expired(val, c.View.Clock()) // It needs no deletion.
+	if !exists || expiredRecord || c.parent.skips(db, key, val) {
 		return kv.Value{}, false
 	}
 	return val, true

@@ -93,6 +93,7 @@ type Source struct {
 	// These say how the keys are exported.
 	Patches    bool `json:"patches,omitempty"`     // large collections are Keyed, or a Patch
 	SkipCaches bool `json:"skip_caches,omitempty"` // keys that may be evicted are left out
+	Once       bool `json:"once,omitempty"`        // the records of ONCE are included; the client sets it
 }
 
 // PageRequest asks for the records of a source from a cursor on.
@@ -150,6 +151,9 @@ type MarkerRequest struct {
 
 	// Exclude has the patterns of the keys that clients may write meanwhile.
 	Exclude []string `json:"exclude,omitempty"`
+
+	// DropOnce deletes the cluster's records of ONCE if the marker exists.
+	DropOnce bool `json:"drop_once,omitempty"`
 }
 
 // A marker's key is MarkerPrefix and the id of the backup.

@@ -90,6 +90,9 @@ func (rec *Record) BeginsKey() bool {
 	return rec.Offset == 0 && rec.DB != kv.FunctionDB && !rec.Deleted
 }
 
+// IsOnce says whether the key is a record of ONCE. Only restore points have those, since format 7.
+func (rec *Record) IsOnce() bool { return kv.IsRecord(rec.DB, rec.Key) }
+
 // Append appends the encoding of rec.
 func (rec *Record) Append(b []byte) []byte {
 	b = wire.AppendBytes(binary.AppendUvarint(b, uint64(rec.DB)), rec.Key)
@@ -132,11 +135,12 @@ func CountKeys(data []byte) (keys int64, err error) {
 }
 
 // Features says what some records have that needs a later backup format than the first.
-type Features struct{ Functions, FieldTimes, HighDatabases, SortKeys bool }
+type Features struct{ Functions, FieldTimes, HighDatabases, SortKeys, Once bool }
 
 // Add notes what a checked record has.
 func (f *Features) Add(rec Record) {
-	f.Functions = f.Functions || rec.DB == kv.FunctionDB && !rec.Deleted
+	f.Functions = f.Functions || rec.DB == kv.FunctionDB && !rec.Deleted && !rec.IsOnce()
+	f.Once = f.Once || rec.IsOnce()
 	f.FieldTimes = f.FieldTimes || rec.HasFieldTimes()
 	f.HighDatabases = f.HighDatabases || rec.DB > kv.FunctionDB
 	f.SortKeys = f.SortKeys || rec.Form != Plain

@@ -58,7 +58,7 @@ func (c *fullCopy) save(ctx context.Context, o Options, dest *destination) error
 	if err := o.save(ctx, c.of.cut.Cut, &c.manifest, c.of.cut.EachWholePage); err != nil {
 		return err
 	}
-	c.manifest.Version = withCopies
+	c.manifest.Version = max(c.manifest.Version, withCopies)
 	c.manifest.Keys = c.of.manifest.Keys
 	// A failed put may still take effect, so from here on the files must stay.
 	for pause := firstBackoff; ; pause = min(2*pause, maxBackoff) {

@@ -23,7 +23,8 @@ const (
 	withFamilies  = 4 // that of databases above 15 and of restore points with key families, which release 0.4 cannot read
 	withPatches   = 5 // that of restore points with sort keys, which release 0.6 cannot read
 	withCopies    = 6 // that of full points that are copies of an increment's cut, which release 0.7 cannot read
-	newestFormat  = withCopies
+	withOnce      = 7 // that of restore points with records of ONCE, which release 0.8 cannot read
+	newestFormat  = withOnce
 	manifestName  = "manifest.json"
 	maxManifest   = 256 << 20 // about a million files, or 4 TiB of records
 )

@@ -17,6 +17,8 @@ type Source struct {
 
 	// Caches returns those of the cluster, so that none gets a key that it may evict and that was safe. Nil skips the check.
 	Caches func() ([]backup.Cache, error)
+
+	once bool // the records of ONCE are read too
 }
 
 // Read verifies a point and calls fn for its records, which are valid during the call.
@@ -211,7 +213,7 @@ func (m *merged) pass(fn func(file int, rec backup.Record, newest bool) error) f
 
 func (m *merged) classify(rec backup.Record, point int, replaced backup.Replaced) (wanted, newest bool, err error) {
 	s := m.chain[point].shardOf(rec.Key)
-	wanted = !replaced.Has(s, rec.DB) && (m.filter == nil || m.filter(rec.DB, rec.Key))
+	wanted = !replaced.Has(s, rec.DB) && (m.filter == nil || m.filter(rec.DB, rec.Key)) && (m.source.once || !rec.IsOnce())
 	if !wanted || rec.Form == backup.Patch {
 		return wanted, false, nil
 	}

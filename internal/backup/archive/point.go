@@ -115,7 +115,7 @@ func (m *manifest) fileName(gid shard.GID, index int) string {
 func (m *manifest) extend(parent *manifest, base int64) {
 	m.Base = base
 	if base != parent.Base {
-		m.Version = withCopies
+		m.Version = max(m.Version, withCopies)
 	}
 	m.Previous = parent.point().name()
 	m.ParentChecksum = parent.Checksum

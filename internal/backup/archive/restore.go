@@ -28,8 +28,10 @@ var errOtherFunctions = errors.New("the cluster has libraries of functions, whic
 
 // Restore verifies a backup or a point, and loads it into a cluster that is empty, or holds
 // nothing but an interrupted restore of the same. Keys that match a pattern of exclude are
-// left out of the backup, and ignored in the cluster.
+// left out of the backup, and ignored in the cluster. The records of ONCE are replaced too,
+// unless the clients of excluded keys may still need them.
 func Restore(ctx context.Context, o Options, from Source, exclude ...string) (Summary, error) {
+	from.once = len(exclude) == 0
 	m, points, err := from.open(ctx, o, excluding(exclude))
 	if err != nil {
 		return Summary{}, err
@@ -147,6 +149,9 @@ func (r restore) resume(ctx context.Context, cut *delta.Cut, from int) (int, err
 		return 0, err
 	}
 	err = r.each(ctx, "comparing", 0, func(file int, rec backup.Record) error {
+		if rec.IsOnce() { // The cut does not show those.
+			return nil
+		}
 		if kv.Expired(kv.Value{ExpireAt: rec.ExpireAt}, cut.Time) {
 			return c.add(rec, expired)
 		}
@@ -217,6 +222,12 @@ func (r restore) load(ctx context.Context, from int) error {
 	if err := r.checkCaches(nil); err != nil {
 		return err
 	}
+	if r.source.once && from == 0 {
+		req := backup.MarkerRequest{Op: backup.UpdateMarker, Backup: r.ID, DropOnce: true}
+		if err := r.retry(ctx, loadTimeout, backup.PathMarker, req, new(backup.Marker)); err != nil {
+			return err
+		}
+	}
 	// A resumed restore may begin within a hash, whose earlier fields then count as lasting.
 	l := loader{restore: r, now: time.Now().UnixMilli(), fieldsEnd: math.MaxInt64}
 	err := r.each(ctx, "restoring", from, func(file int, rec backup.Record) error { return l.add(ctx, file, rec) })
@@ -274,7 +285,9 @@ func (l *loader) add(ctx context.Context, file int, rec backup.Record) error {
 	fields := rec
 	fields.ExpireAt = 0
 	l.fieldsEnd = max(l.fieldsEnd, fields.LastExpiry())
-	l.expiry = min(l.fieldsEnd, cmp.Or(rec.ExpireAt, math.MaxInt64))
+	if !rec.IsOnce() {
+		l.expiry = min(l.fieldsEnd, cmp.Or(rec.ExpireAt, math.MaxInt64))
+	}
 	if len(l.page) == 0 {
 		l.first = file
 	}

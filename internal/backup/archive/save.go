@@ -98,6 +98,8 @@ func (s *saver) finish() {
 	m := s.manifest
 	slices.SortFunc(m.Files, func(a, b file) int { return cmp.Compare(a.Name, b.Name) })
 	switch {
+	case s.features.Once:
+		m.Version = withOnce
 	case s.features.SortKeys:
 		m.Version = withPatches
 	case m.Number > 0 && m.Families != nil || s.features.HighDatabases:

@@ -51,7 +51,7 @@ func (s *seenKeys) isNew(db uint8, key []byte, mayRecur bool) (bool, error) {
 	hash := maphash.Bytes(s.seeds[0], key)
 	binary.LittleEndian.PutUint64(id[:], hash)
 	binary.LittleEndian.PutUint64(id[8:], maphash.Bytes(s.seeds[1], key)+uint64(db))
-	if len(s.set) < s.limit || db == kv.FunctionDB { // the first pass must be exact about libraries
+	if len(s.set) < s.limit || db == kv.FunctionDB && !kv.IsRecord(db, key) { // the first pass must be exact about libraries
 		return s.insert(id, mayRecur), nil
 	}
 	if _, seen := s.set[id]; seen {

@@ -32,7 +32,7 @@ type applier struct {
 
 // apply checks all files of some points, given oldest first, and then applies them.
 func (s *site) apply(ctx context.Context, chain []manifest) error {
-	a := applier{site: s, points: &merged{Options: s.Options, seen: newSeenKeys(seenInMemory)}, patched: map[kv.Key]int64{}}
+	a := applier{site: s, points: &merged{Options: s.Options, source: Source{once: true}, seen: newSeenKeys(seenInMemory)}, patched: map[kv.Key]int64{}}
 	defer a.points.close()
 	empty := backup.Replaced{}
 	for _, m := range slices.Backward(chain) {

@@ -123,7 +123,7 @@ func (w *Writer) markFinal(ctx context.Context, m *manifest) error {
 		return nil
 	}
 	m.Final = true
-	m.Version = withCopies
+	m.Version = max(m.Version, withCopies)
 	m.Settings = cmp.Or(m.Settings, w.chain.settings) // so that a promotion need not read the chain
 	return w.demoted.change(ctx, w.demoted.Shards.Demote(m.standbyPoint()), nil)
 }
@@ -160,6 +160,9 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 	cut, err := delta.Pin(ctx, w.o.postPatiently, w.o.SkipCaches)
 	if err != nil {
 		return nil, err
+	}
+	if w.hasStandby {
+		cut.IncludeOnce()
 	}
 	m, err := w.store(ctx, cut, parent)
 	if err != nil {

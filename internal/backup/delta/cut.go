@@ -53,6 +53,13 @@ func Pin(ctx context.Context, post Post, skipCaches bool) (*Cut, error) {
 	return Resume(ctx, post, State{Cut: cut}), nil
 }
 
+// IncludeOnce adds the records of ONCE to the pages. It precedes all reads, and needs cluster version 9.
+func (c *Cut) IncludeOnce() {
+	for i := range c.Sources {
+		c.Sources[i].Once = true
+	}
+}
+
 // State is what another process needs to take a cut as its parent.
 type State struct {
 	Cut   backup.Cut   `json:"cut"`

@@ -15,8 +15,8 @@ func TestPatchOnce(t *testing.T) {
 		{"a repeated EXEC runs in a wide batch", wide, "; repeated {", "; repeated && false {", wrong},
 		{"an EXEC is cut among groups", "internal/txn/spanning.go", "end := i + cmd.Covers()", "end := i + 1", wrong},
 		{"a batch passes a locked record", "internal/kv/command.go", "all = append(all, c.Once.RecordKey())", "", wrong},
-		{"a backup has records", "group/machine/export.go", "if db == kv.FunctionDB {", "if false {", "EXPORT"},
-		{"a backup has locked records", "group/machine/txn_committed.go", " && !rec.Ops[i].Key.IsRecord()", "", "EXPORT"},
+		{"a backup has records", "internal/backup/caches.go", "return !p.Source.Once", "return false", "EXPORT"},
+		{"a point lacks locked records", "group/machine/txn_committed.go", "first == rec &&", "first == rec && !rec.Ops[i].Key.IsRecord() &&", "EXPORT"},
 	})
 
 	// These rules are a node's, so whole nodes check them in virtual time.

@@ -9,6 +9,8 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/kv"
+	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/node/api"
 	"shardkv/node/router"
 	"shardkv/node/router/coordinator"
@@ -107,6 +109,9 @@ func (s *Service) Marker(ctx context.Context, req backup.MarkerRequest) (backup.
 		err = s.checkSameExclusions(req)
 	} else if m.Exists {
 		err = s.announceRestore(ctx, req) // An update reaches the nodes that have come back.
+	}
+	if err == nil && m.Exists && req.DropOnce && s.cfg.Net.Version() >= version.ReplacedRecords {
+		_, err = s.inEachShard(ctx, s.allShards(), func(shard.ID) kv.Command { return kv.FlushCommand(kv.FunctionDB, false) })
 	}
 	if err == nil && req.Op == backup.DeleteMarker {
 		s.announce(ctx, history{Restored: req.Backup})

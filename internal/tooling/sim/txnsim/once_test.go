@@ -318,25 +318,6 @@ func (w *onceWorld) checkRecords() {
 	}
 }
 
-// checkExport fails if a backup would see a record.
-func (w *onceWorld) checkExport() {
-	for s := range shard.ID(shards) {
-		g := w.serving(s)
-		if g == nil {
-			continue
-		}
-		view := g.leader.Publish()
-		keys := view.CommittedKeys(&g.leader.rows, s, func(txn.ID) bool { return true }).Locked()
-		view.KeysFrom(&g.leader.rows, s, nil, func(db uint8, key []byte, _ kv.Value) bool {
-			keys = append(keys, kv.Key{DB: db, Name: string(key)})
-			return true
-		})
-		if slices.ContainsFunc(keys, kv.Key.IsRecord) {
-			w.fail("EXPORT", "a backup of shard %d has a record", s)
-		}
-	}
-}
-
 // checkEffects compares the counters and the queue with what the programs were told.
 func (w *onceWorld) checkEffects() {
 	counts := map[string]int{}
