@@ -83,7 +83,7 @@ func (g *Group) apply(entries []consensus.Entry, results []any) int {
 		if failpoint.Enabled {
 			pointsOf(e, res).stepped()
 		}
-		owed = owed || res.Kind != machine.Batches && res.Kind != machine.Tick && res.Kind != machine.Evict
+		owed = owed || res.Kind != machine.Batches && res.Kind != machine.Tick && res.Kind != machine.Evict && res.Kind != machine.Feeds && res.Kind != machine.Relayed
 		atBarrier = res.Kind == machine.Barrier && res.Outcome == migrate.Done
 		results[i] = res
 	}

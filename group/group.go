@@ -20,6 +20,7 @@ import (
 	"shardkv/group/precheck"
 	"shardkv/group/proposal"
 	"shardkv/group/publish"
+	"shardkv/group/relay"
 	"shardkv/group/stats"
 	"shardkv/group/sweep"
 	"shardkv/internal/base/export"
@@ -95,6 +96,8 @@ type Config struct {
 	// Upkeep is told of keys that need kv.UpkeepCommand: of those that reads meet, and on the leader
 	// of those that entries do. It must not block or keep the slice. Optional.
 	Upkeep func(db uint8, key []byte)
+	// Deliver takes the commands of feeds to their streams. Only a group that gets feeds needs it.
+	Deliver relay.DeliverFunc
 	// NewKeys says whether the change stream is to tell which keys are new, which costs each write a read. Optional.
 	NewKeys func() bool
 	// Goal returns what is wanted of the membership. It replaces Voters. Optional.
@@ -134,6 +137,7 @@ type Group struct {
 	large     precheck.Gate
 	proposer  *proposal.Proposer
 	evictor   *eviction.Evictor
+	relay     *relay.Relay
 	hasher    consistency.Hasher
 	findings  consistency.Findings
 	counts    stats.Counts

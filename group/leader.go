@@ -15,7 +15,7 @@ func (g *Group) lead(term uint64) (stop func()) {
 	var wg sync.WaitGroup
 	for _, loop := range []func(context.Context){
 		func(ctx context.Context) { g.voters.Exchange(ctx, term) },
-		g.pacer(term).Run, g.reconciler().Run, g.counts.Run, g.drive, g.checker().Run, g.followNode, g.expireBarriers, g.evictor.Run,
+		g.pacer(term).Run, g.reconciler().Run, g.counts.Run, g.drive, g.checker().Run, g.followNode, g.expireBarriers, g.evictor.Run, g.relay.Run,
 	} {
 		wg.Go(func() { loop(ctx) })
 	}

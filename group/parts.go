@@ -10,6 +10,7 @@ import (
 	"shardkv/group/machine"
 	"shardkv/group/precheck"
 	"shardkv/group/proposal"
+	"shardkv/group/relay"
 	"shardkv/group/sweep"
 	"shardkv/store"
 )
@@ -24,6 +25,7 @@ func newGroup(c Config) *Group {
 	g.published.Signal = c.Signal
 	g.counts.Source = source{g}
 	g.evictor = eviction.New(source{g}, &g.published)
+	g.relay = relay.New(source{g}, &g.published, c.Deliver)
 	g.small.Counts = &g.counts
 	return g
 }

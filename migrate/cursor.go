@@ -26,6 +26,7 @@ const (
 	Watches        // the tokens of watched keys
 
 	Databases // the counts and generations of the databases; since cluster version 3
+	Feeds     // their list, outboxes and marks; since cluster version 9
 	phases
 
 	// CatchUp follows all other phases of a live move: only changes are left.

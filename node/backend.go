@@ -41,6 +41,17 @@ func (n *Node) runUpkeep() {
 	n.upkeep.Run(n.ctx, func(cmd kv.Command) kv.Reply { return c.Do(n.ctx, []kv.Command{cmd}, router.Options{})[0] })
 }
 
+// deliverToFeed is the relay.DeliverFunc of this node's replicas.
+func (n *Node) deliverToFeed(ctx context.Context, cmd kv.Command, to shard.ID) (kv.Reply, error) {
+	c := n.router.Conn()
+	defer c.Close()
+	replies, err := c.DoInShards(ctx, []kv.Command{cmd}, []shard.ID{to})
+	if err != nil {
+		return kv.Reply{}, err
+	}
+	return replies[0], nil
+}
+
 func (b backend) Conn() execute.Backend { return conn{b.n.router.Conn()} }
 
 func (b backend) Scan(ctx context.Context, within walkscope.Shards, cursor uint64, o execute.ScanOptions) (uint64, [][]byte, error) {

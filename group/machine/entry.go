@@ -33,10 +33,12 @@ const (
 	Caches                // give shards the settings of the caches, and measure these; since version 6
 	Evict                 // delete keys of a cache that is too large; since version 6
 	SetOffset             // say how far log time is ahead of the clocks; since version 9
+	Feeds                 // give shards the list of feeds, and start their outboxes; since version 9
+	Relayed               // delete the blocks of outboxes that their stream has; since version 9
 	kinds
 )
 
-var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier", "count", "caches", "evict", "set-offset"}
+var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier", "count", "caches", "evict", "set-offset", "feeds", "relayed"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

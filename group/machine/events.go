@@ -21,6 +21,7 @@ func (m *Machine) mayReplaceExpired(s shard.ID, at int64) bool {
 
 // emitEvents reports the events of a write that was decided at a log time.
 func (m *Machine) emitEvents(tx Tx, s shard.ID, w *kv.Write, at int64) {
+	m.recordWrite(tx, s, w, at)
 	if len(w.Events) == 0 || m.onChange == nil {
 		return
 	}
@@ -49,8 +50,9 @@ func (m *Machine) emitEvents(tx Tx, s shard.ID, w *kv.Write, at int64) {
 }
 
 // emitExpired reports that a Tick has deleted the row of a key.
-func (m *Machine) emitExpired(s shard.ID, keyRow []byte, old kv.Value) {
+func (m *Machine) emitExpired(tx Tx, s shard.ID, keyRow []byte, old kv.Value) {
 	db, place := splitKeyRow(keyRow)
+	m.recordEvents(tx, s, db, place[hashLen:], old.ExpiryEvents(), false)
 	for _, e := range old.ExpiryEvents() {
 		m.emitEvent(s, db, place[hashLen:], uint8(e))
 	}

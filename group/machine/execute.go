@@ -139,7 +139,13 @@ func (m *Machine) run(tx Tx, b *Batch, replies []kv.Reply) {
 			continue
 		}
 		m.noteCommand(&c)
-		reply, writes := env.Exec(&m.reads, c)
+		var reply kv.Reply
+		var writes []kv.Write
+		if c.Op.IsFeed() {
+			reply, writes = m.deliver(tx, b.Shard, env, c)
+		} else {
+			reply, writes = env.Exec(&m.reads, c)
+		}
 		if replies[i] = reply; reply.Code() == kv.Deferred {
 			for later := i + 1; later < len(replies); later++ {
 				replies[later] = kv.SkippedReply

@@ -195,7 +195,7 @@ func (m *Machine) expireKeys(tx Tx, s shard.ID, reserved txn.Reserved, limit int
 			m.emitChanged(s, data, 0)
 			m.countRow(s, data, -1)
 			m.measureRow(s, data, val, -1)
-			m.emitExpired(s, data, val)
+			m.emitExpired(tx, s, data, val)
 			if db, _ := splitKeyRow(data); db != kv.FunctionDB {
 				gone++
 			}

@@ -80,6 +80,7 @@ func (m *Machine) flush(tx Tx, s shard.ID, dbs kv.DBSet) int64 {
 			t.Generations = t.Generations.With(free)
 			t.Flushed, m.held = append(t.Flushed, old), nil
 		}
+		m.recordFlush(tx, s, db)
 		m.emitFlush(s, db)
 		m.history.AddShard(s)
 		m.view = nil

@@ -73,6 +73,7 @@ var rowKinds = []rowKind{
 		phase: migrate.Watches, checkPlace: checkWatchPlace, arrived: (*Machine).indexWatch,
 	},
 	{tag: tableRow, since: version.V3, check: checkTable, phase: migrate.Databases, checkPlace: checkTablePlace, arrived: (*Machine).tableArrived},
+	{tag: feedRow, since: version.Feeds, check: checkFeedRow, phase: migrate.Feeds, checkPlace: checkFeedPlace},
 }
 
 func (k *rowKind) addTo(c *Chunk, place, value []byte) {

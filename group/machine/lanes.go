@@ -129,6 +129,9 @@ func (m *Machine) laneRow(s shard.ID, l shard.Lane) []byte {
 func (m *Machine) forget(s shard.ID) {
 	m.dedup[s], m.lastID[s], m.tables[s] = shard.Dedup{}, 0, nil
 	m.forgetTransactions(s)
+	if m.feeds.shards != nil {
+		m.feeds.shards[s] = shardFeeds{}
+	}
 }
 
 // putLanes stores the dedup records of a chunk, which ReadChunk has checked.

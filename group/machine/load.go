@@ -61,7 +61,7 @@ func (m *Machine) loadShards(r Reader) error {
 		err = m.loadShard(row, value)
 		return err == nil
 	})
-	return cmp.Or(err, m.loadTables(r), m.loadRecords(r, []byte{txnRow}))
+	return cmp.Or(err, m.loadTables(r), m.loadAllFeeds(r), m.loadRecords(r, []byte{txnRow}))
 }
 
 func (m *Machine) loadGroup(r Reader) error {

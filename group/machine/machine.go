@@ -46,6 +46,7 @@ type Machine struct {
 
 	hasCaches   bool // a table may have settings of caches
 	cacheWrites writeTimes
+	feeds       feeds
 
 	txns    txn.Table // the rows 't' in memory
 	watched []bool    // by shard: it may have rows 'w'
@@ -107,7 +108,7 @@ func (m *Machine) Publish() *View {
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair, barrier: m.barrier,
 		version: m.version, clock: m.clock, offset: m.offset, shards: m.held, journals: m.journals(),
 		txns: m.txns.Snapshot(), history: m.history, upkeep: m.readUpkeep, due: m.next,
-		caches: m.sumCaches(), used: m.readUsed,
+		caches: m.sumCaches(), feeds: m.publishFeeds(), used: m.readUsed,
 	}
 	return m.view
 }

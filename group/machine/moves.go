@@ -35,6 +35,7 @@ func (m *Machine) moved(tx Tx, s shard.ID) {
 	m.putShard(tx, s)
 	m.updateTracked(s)
 	m.cacheWrites.reset()
+	m.feedsChanged()
 	m.emitMove(s)
 	if status := m.state.Shards[s].Status; status.Serves() && status != migrate.Leaving {
 		m.history.AddShard(s) // It lacks the writes that another group has made to the shard.
@@ -98,6 +99,9 @@ func (m *Machine) install(tx Tx, c Chunk) migrate.Outcome {
 	m.moved(tx, c.Shard)
 	m.adoptTransactions(tx, c.Shard)
 	m.adoptTable(tx, c)
+	if err := m.loadFeeds(tx, c.Shard); err != nil {
+		fail(tx, err)
+	}
 	m.since[c.Shard] = m.clock
 	m.findNext()
 	return out

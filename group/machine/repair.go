@@ -20,7 +20,8 @@ func EncodeRecovered(generation uint64) []byte {
 
 // pausable says whether a paused group refuses entries of this kind.
 func (k Kind) pausable() bool {
-	return k != Batches && k != Tick && k != Upgrade && k != Repair && k != Barrier && k != Caches && k != Evict && k != SetOffset
+	return k != Batches && k != Tick && k != Upgrade && k != Repair && k != Barrier && k != Caches && k != Evict && k != SetOffset &&
+		k != Feeds && k != Relayed
 }
 
 func (m *Machine) repair(tx Tx, o migrate.Order) migrate.Outcome {
@@ -41,6 +42,7 @@ func (m *Machine) repair(tx Tx, o migrate.Order) migrate.Outcome {
 			m.due[s] = 0
 		} else if h.Status.Serves() && !old.Status.Serves() {
 			m.watchLanes(s)
+			m.stopOutboxes(s) // The copy may lack writes whose events were relayed.
 		}
 		if h.Status != migrate.Pulling && m.closed(s) {
 			m.setRole(s, m.role(s).Recovered())

@@ -57,6 +57,7 @@ type Tx interface {
 //	'n' shard birth 0                          the last id of a collection
 //	't' shard birth id [part] piece            piece of a txn.Record: an intent or a decision
 //	'w' shard birth hash key db                the txn.Token of a watched key, as a kv.Value
+//	'o' shard birth kind id ...                the list of feeds, their outboxes and marks; see feeds.go
 //	'l' shard birth lane                       record of the dedup table
 //	'x' shard birth time place                 hint: a Tick visits that row then; the value is its tag, unless 'd'
 //	'j' shard config offset                    journal of the live move of that config
@@ -75,6 +76,7 @@ const (
 	txnRow     = 't'
 	watchRow   = 'w'
 	tableRow   = 'f'
+	feedRow    = 'o'
 )
 
 const (

@@ -62,6 +62,10 @@ func (m *Machine) changeRole(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 }
 
 func (m *Machine) setRole(s shard.ID, next standby.State) {
+	if next.Closed() {
+		m.stopOutboxes(s)
+	}
+	m.feedsChanged()
 	m.table(s).Role = next
 	m.tableChanged(s)
 	m.view = nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"shardkv/internal/feed"
 	"shardkv/internal/kv"
 	"shardkv/internal/logtime"
 	"shardkv/internal/settings"
@@ -88,12 +89,17 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		res.Outcome = m.setCaches(tx, d.caches)
 	case Evict:
 		m.evict(tx, d.eviction, &res)
+	case Feeds:
+		res.Outcome = m.setFeeds(tx, d.feeds)
+	case Relayed:
+		res.Outcome = m.trimOutboxes(tx, d.marks)
 	case Track:
 		res.Outcome = m.track(tx, d.place, d.journal)
 	case Cutover:
 		res.Outcome = m.cutover(tx, d.place)
 	}
 	m.saveTables(tx)
+	m.saveOutboxes(tx)
 	res.Num, res.Clock = m.Num(), m.clock
 	return res, nil
 }
@@ -124,6 +130,8 @@ type decoded struct {
 	reserved txn.Reserved
 	caches   settings.Caches
 	eviction eviction
+	feeds    feed.List
+	marks    feed.Delivery
 }
 
 // decode reads a whole entry before anything of it is applied.
@@ -171,6 +179,10 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 		d.caches = settings.ReadCaches(r)
 	case Evict:
 		d.eviction = readEviction(r)
+	case Feeds:
+		d.feeds = feed.ReadList(r)
+	case Relayed:
+		d.marks = feed.ReadDelivery(r, len(m.state.Shards))
 	case Track, Cutover:
 		d.place = migrate.Place{Shard: shard.ReadID(r), Cursor: migrate.ReadCursor(r)}
 		if kind == Track {

@@ -45,6 +45,7 @@ type View struct {
 	history  txn.History
 	upkeep   upkeepFunc
 	caches   cacheTotals
+	feeds    *FeedView
 	used     useFunc
 }
 

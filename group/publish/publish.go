@@ -34,6 +34,7 @@ type Publisher struct {
 	Moved    wake.Signal // the shards' states or the group's tasks changed
 	Unlocked wake.Signal // a transaction may have released locks
 	Recorded wake.Signal // the change stream may have grown
+	Fed      wake.Signal // the feeds may have work for the relay
 
 	Ring *changes.Ring // of the machine that is published; optional
 
@@ -72,6 +73,9 @@ func (p *Publisher) Publish(m *machine.Machine, index uint64, owed bool) {
 	}
 	if owed || last == nil {
 		p.Moved.Wake()
+	}
+	if last == nil || last.View.Feeds() != next.View.Feeds() {
+		p.Fed.Wake()
 	}
 	if last == nil || last.Expiry != next.Expiry {
 		p.Due.Wake()

@@ -60,6 +60,27 @@ func (f *Feed) Check() error {
 // Reported says whether an event can appear in a feed.
 func Reported(e kv.Event) bool { return e.Class() != 0 && e != kv.EventNew }
 
+// Shown returns the event that stands for another in a feed. Some have no keyspace notification.
+func Shown(e kv.Event) kv.Event {
+	switch e {
+	case kv.EventFlush:
+		return kv.EventDel
+	case kv.EventPiece:
+		return kv.EventRestore
+	}
+	return e
+}
+
+// EndsStream says whether an event of a stream's key means that the stream was deleted or replaced.
+func EndsStream(e kv.Event) bool {
+	return e.Class() != kv.ClassStream && e != kv.EventExpire && e != kv.EventPersist && e != kv.EventNew
+}
+
+// IsStream says whether a key is the feed's stream.
+func (f *Feed) IsStream(db uint8, key []byte) bool {
+	return db == f.StreamDB && bytes.Equal(key, f.Key)
+}
+
 // Matches says whether a key is in the feed's database and fits one of its patterns.
 func (f *Feed) Matches(db uint8, key []byte) bool {
 	return db == f.DB && slices.ContainsFunc(f.Patterns, func(p []byte) bool { return glob.Match(p, key, false) })
@@ -99,6 +120,22 @@ func (l List) Find(key []byte) *Feed {
 		}
 	}
 	return nil
+}
+
+// ByID returns the feed with an ID, or nil.
+func (l List) ByID(id uint64) *Feed {
+	for i := range l.Feeds {
+		if l.Feeds[i].ID == id {
+			return &l.Feeds[i]
+		}
+	}
+	return nil
+}
+
+// HasStream says whether a key is the stream of any feed. It matches none, or feeds could fill each other.
+func (l List) HasStream(db uint8, key []byte) bool {
+	f := l.Find(key)
+	return f != nil && f.StreamDB == db
 }
 
 // With adds a feed that has passed Check, or replaces the one with its key. It keeps that one's ID if

@@ -82,6 +82,8 @@ const (
 	EventHExpired
 
 	EventEvicted // since cluster version 6; no write carries it
+
+	EventPiece // a load has added a later piece of the key; since cluster version 9, and without a class
 )
 
 // Quiet as a Command.Event gives the command's writes no events.
@@ -173,6 +175,7 @@ var events = [...]struct {
 	EventHPersist:             {"hpersist", ClassHash},
 	EventHExpired:             {"hexpired", ClassHash},
 	EventEvicted:              {"evicted", ClassEvicted},
+	EventPiece:                {"piece", 0},
 }
 
 // Events yields all events.

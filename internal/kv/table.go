@@ -52,6 +52,15 @@ const (
 	OpMSetEx      Op = 88
 )
 
+// The ops of a feed's relay. Clients cannot name them.
+const (
+	OpFeed     Op = 248
+	OpTrimFeed Op = 242
+)
+
+// IsFeed says whether an op is one of those.
+func (o Op) IsFeed() bool { return o == OpFeed || o == OpTrimFeed }
+
 // OpLoad is the op of LoadCommand.
 const OpLoad Op = 254
 

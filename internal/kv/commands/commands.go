@@ -23,6 +23,7 @@ func init() {
 	kv.Register(zset.Commands)
 	kv.Register(stream.Commands)
 	kv.Register(stream.Probes)
+	kv.Register(stream.FeedCommands)
 	kv.Register(hll.Commands)
 	kv.Register(geo.Commands)
 	kv.Register(payload.Commands)

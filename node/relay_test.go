@@ -1,0 +1,229 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"shardkv/internal/base/wake"
+	"shardkv/internal/feed"
+	"shardkv/internal/tooling/testsize"
+)
+
+// feedCluster has three groups of one node each. Its feeds go straight to the replicas.
+type feedCluster struct {
+	*virtualCluster
+	list feed.List
+}
+
+func withFeeds(t *testing.T, test func(*feedCluster)) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T) { test(&feedCluster{virtualCluster: newVirtualCluster(t, 3, 3, 1)}) })
+}
+
+// create adds a feed, and returns the name of its stream once all shards record.
+func (c *feedCluster) create(key, pattern string, keep time.Duration, size int64) string {
+	key = c.place(key)
+	f := feed.Feed{Key: []byte(key), Patterns: [][]byte{[]byte(pattern)}, Keep: keep.Milliseconds(), Size: size}
+	c.list = c.list.With(f, time.Now().UnixMilli())
+	for _, n := range c.nodes {
+		n.groupReplicas()[0].Feeds().Offer(c.list)
+	}
+	await(c.t, "the start of the feed", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *Node) bool {
+			return n.groupReplicas()[0].Feeds().Report().Num < c.list.Num || len(c.figures(n, key).Starting) > 0
+		})
+	})
+	return key
+}
+
+func (c *feedCluster) figures(n *Node, key string) feed.Figures {
+	figures := n.groupReplicas()[0].Feeds().Report().Feeds
+	return figures[slices.IndexFunc(figures, func(f feed.Figures) bool { return f.ID == c.list.Find([]byte(key)).ID })]
+}
+
+func (c *feedCluster) drain(key string) {
+	await(c.t, "empty outboxes", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return c.figures(n, key).Backlog > 0 })
+	})
+}
+
+func (c *feedCluster) client(n *Node) *goredis.Client {
+	client := goredis.NewClient(&goredis.Options{Addr: n.redis.Addr().String(), Dialer: dialer(c.t), Protocol: 2, MaxRetries: -1, ReadTimeout: -1})
+	c.t.Cleanup(func() { client.Close() })
+	return client
+}
+
+// read returns the entries behind an ID once the outboxes are empty, and moves the ID.
+func (c *feedCluster) read(key string, after *string) (entries []string) {
+	c.drain(key)
+	messages, err := c.client(c.nodes[0]).XRange(c.t.Context(), key, "("+*after, "+").Result()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, m := range messages {
+		text, isKey := m.Values["key"].(string)
+		if !isKey {
+			text = m.Values["reason"].(string)
+		}
+		name, _, _ := strings.Cut(text, "{")
+		entries = append(entries, fmt.Sprint(m.Values["event"], " ", name))
+		*after = m.ID
+	}
+	return entries
+}
+
+func TestFeedEntries(t *testing.T) {
+	withFeeds(t, func(c *feedCluster) {
+		key, at := c.create("changes@1", "k*", time.Hour, 1<<30), "0"
+		c.create("kother@2", "*", time.Hour, 1<<30) // Neither may get the other's entries.
+		if got := slices.Compact(c.read(key, &at)); !slices.Equal(got, []string{"reset start"}) {
+			c.t.Errorf("a new feed has %q", got)
+		}
+		for _, step := range [][2]string{
+			{"SET k@2 1; SET other@2 1; INCR k@2; DEL k@2", "set k,incrby k,del k"},
+			{"SELECT 1; SET k@2 1", ""},
+			{"SET k@3 1 PX 5", "set k,expire k,expired k"},
+			{"SET other@2 1; RENAME other@2 k@3", "rename_to k"},
+			{"MULTI; INCR k@3; INCR other@1; INCR k@3; EXEC", "incrby k,incrby k"},
+			{"MULTI; FLUSHDB; EXEC", "reset deleted"},
+			{"XADD k@3 * f v", "xadd k"},
+			{"XTRIM changes@1 MAXLEN 0; PEXPIRE changes@1 100000; XGROUP CREATE changes@1 g $", ""},
+			{"DEL changes@1", "reset deleted"},
+			{"PEXPIRE changes@1 1", "reset deleted"},
+		} {
+			c.say(c.nodes[0], step[0])
+			settle()
+			got := slices.Compact(c.read(key, &at))
+			want := slices.Compact(strings.FieldsFunc(step[1], func(r rune) bool { return r == ',' }))
+			if strings.Contains(step[0], "FLUSHDB") { // The stream is gone too, before or after the key.
+				got = slices.Compact(slices.DeleteFunc(got, func(e string) bool { return e == "del k" }))
+			}
+			if !slices.Equal(got, want) {
+				c.t.Errorf("%s: got %q, want %q", step[0], got, want)
+			}
+		}
+	})
+}
+
+func TestFeedWaitsForItsKey(t *testing.T) {
+	withFeeds(t, func(c *feedCluster) {
+		key, at := c.create("changes@1", "k*", time.Hour, 1<<30), "0"
+		c.want(c.nodes[0], "SET changes@1 mine; SET k@2 1", "OK;OK")
+		settle()
+		if f := c.figures(c.nodes[1], key); !strings.HasPrefix(f.Error, "WRONGTYPE") || f.Lag < 1000 || f.Backlog == 0 {
+			c.t.Errorf("the figures are %+v", f)
+		}
+		c.want(c.nodes[0], "GET changes@1; DEL changes@1", "mine;1")
+		if got := c.read(key, &at); got[0] != "reset deleted" || !slices.Contains(got, "set k") {
+			c.t.Errorf("the stream has %q", got)
+		}
+	})
+}
+
+func TestFeedRetention(t *testing.T) {
+	withFeeds(t, func(c *feedCluster) {
+		small, brief := c.create("small@1", "k*", time.Hour, 64<<10), c.create("brief@2", "k*", 5*time.Second, 1<<30)
+		current := "0"
+		c.read(small, &current)
+		for range 20 {
+			pipeline(c.t, c.nodes[0], 300, "SET k# 1")
+			if got := c.read(small, &current); len(got) != 300 || slices.Contains(got, "reset trimmed") {
+				c.t.Fatalf("a reader that keeps up gets %d entries: %.100q", len(got), got)
+			}
+		}
+		if got := c.read(small, new("0")); got[0] != "reset trimmed" || len(got) < 1500 || len(got) > 2000 {
+			c.t.Errorf("64 KiB are %d entries, from %q", len(got), got[0])
+		}
+		<-time.After(8 * time.Second)
+		if got := c.read(brief, new("0")); !slices.Equal(got, []string{"reset trimmed"}) {
+			c.t.Errorf("%d entries are kept too long", len(got))
+		}
+	})
+}
+
+func TestFeedStaysBoundedWhileItsStreamFails(t *testing.T) {
+	for _, fault := range []string{"dead", "short-disk"} {
+		t.Run(fault, func(t *testing.T) {
+			withFeeds(t, func(c *feedCluster) {
+				const size = 8 << 10
+				key, healthy := c.create("changes@3", "k*", time.Hour, size), c.create("healthy@1", "k*", time.Hour, 1<<30)
+				var positions = map[string]*string{key: new("0"), healthy: new("0")}
+				for name, at := range positions {
+					c.read(name, at)
+				}
+				cfg := c.nodes[2].cfg
+				c.fault(fault, 3)
+				began := time.Now()
+				for range 20 {
+					wantPipeline(c.t, c.nodes[1], 100, "SET k#"+c.place("@2")+" 1", "OK")
+				}
+				if took := time.Since(began); took > time.Second {
+					c.t.Errorf("the writers took %v", took)
+				}
+				<-time.After(15 * time.Second)
+				if f := c.figures(c.nodes[1], key); f.Backlog == 0 || f.Backlog > size || f.Error == "" {
+					c.t.Errorf("the figures are %+v", f)
+				}
+				if f := c.figures(c.nodes[1], healthy); f.Backlog > 0 {
+					c.t.Errorf("the other feed waits too: %+v", f)
+				}
+				closeAll(c.nodes[2:])
+				c.nodes[2] = c.open(cfg)
+				await(c.t, "service", func() bool { return c.nodes[2].allServing(c.t.Context()) })
+				if got := c.read(key, positions[key]); !strings.HasPrefix(got[0], "reset ") || got[len(got)-1] != "set k99" {
+					c.t.Errorf("after the fault the stream has %q", got)
+				}
+				if got := c.read(healthy, positions[healthy]); len(got) != 2000 {
+					c.t.Errorf("the other feed has %d entries", len(got))
+				}
+			})
+		})
+	}
+}
+
+// Consumers that lock the stream without a pause must neither keep the relays out nor be kept out.
+func TestFeedBesideScripts(t *testing.T) {
+	const consume = `local got = redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', 20, 'NOACK', 'STREAMS', KEYS[1], '>')
+		redis.call('XGROUP', 'CREATECONSUMER', KEYS[1], 'g', ARGV[1])
+		redis.call('XGROUP', 'DELCONSUMER', KEYS[1], 'g', ARGV[1])
+		return redis.call('INCRBY', KEYS[2], got and #got[1][2] or 0)`
+	for _, counter := range []string{"count@1", "count@2"} {
+		t.Run(counter, func(t *testing.T) {
+			withFeeds(t, func(c *feedCluster) {
+				key := c.create("changes@1", "k*", time.Hour, 1<<30)
+				c.want(c.nodes[0], "XGROUP CREATE changes@1 g $", "OK")
+				var consumed atomic.Int64
+				for i := range 6 {
+					client := c.client(c.nodes[i%3])
+					c.repeat(func(ctx context.Context) {
+						n, err := client.Eval(ctx, consume, []string{key, c.place(counter)}, i).Int64()
+						if err != nil && ctx.Err() == nil {
+							c.t.Errorf("consumer: %v", err)
+						}
+						consumed.Store(max(n, consumed.Load()))
+					})
+				}
+				rounds := testsize.Pick(20, 100)
+				var lag int64
+				for range rounds {
+					pipeline(c.t, c.nodes[0], 10, "SET k# 1")
+					wake.Sleep(c.t.Context(), 30*time.Millisecond)
+					for _, n := range c.nodes {
+						lag = max(lag, c.figures(n, key).Lag)
+					}
+				}
+				await(c.t, "the consumers", func() bool { return consumed.Load() == int64(10*rounds) })
+				if c.t.Logf("lag %d ms", lag); lag > 250 {
+					c.t.Errorf("the feed has lagged by %d ms", lag)
+				}
+			})
+		})
+	}
+}
