@@ -43,10 +43,9 @@ services:
     volumes: ["node-3:/data"]
   backup: # saves a restore point every minute; status warns if they stop
     <<: *container
-    command: [backup, follow, /data/points]
+    command: [backup, follow, /data/points, --retry]
     environment: {SHARDKV_ADDR: "node-1:7382,node-2:7382,node-3:7382", TMPDIR: /data}
-    depends_on:
-      node-1: {condition: service_healthy}
+    depends_on: [node-1] # not its health: a cluster that has a standby waits for this service
     volumes: ["backup:/data"]
 
 volumes:

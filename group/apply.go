@@ -137,6 +137,9 @@ func (g *Group) view() (*store.View, *publish.State, error) {
 		if p.View.Version() < version.Floor {
 			return nil, nil, errBelowFloor
 		}
+		if g.unconfirmed(p.View) {
+			return nil, nil, errUnconfirmed
+		}
 		v, err := g.store.ViewAt(p.Index)
 		if err == nil {
 			return v, p, nil

@@ -105,6 +105,8 @@ type Config struct {
 	// Version returns this node's cluster version, which a leader records in the log.
 	// Nil: version.Latest.
 	Version func() version.Cluster
+	// Confirmed says whether some node has been up since the cluster was last found to be the primary. Optional.
+	Confirmed func() bool
 	// HostClock is set if Wall ignores short jumps of the host's clock. Optional.
 	HostClock leader.HostClock
 }

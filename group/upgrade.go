@@ -20,7 +20,8 @@ const (
 
 // followNode calls logPremises for a group that has nothing else to propose.
 func (g *Group) followNode(ctx context.Context) {
-	for {
+	for start := time.Now(); ; {
+		g.closeUnconfirmed(ctx, time.Since(start))
 		_ = g.logPremises(ctx) // the next round tries again
 		pause := offsetEvery
 		if g.published.Load().View.Version() < version.Latest {
@@ -39,6 +40,9 @@ func (g *Group) logPremises(ctx context.Context) error {
 		return err
 	}
 	view := g.published.Load().View
+	if g.unconfirmed(view) {
+		return errUnconfirmed
+	}
 	offset := g.clock.Offset()
 	if view.Version() < version.ClockOffset || !offset.Replaces(view.Offset()) {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"shardkv/group"
 	"shardkv/internal/shard"
 	"shardkv/node/local/reach"
 	"shardkv/node/messaging/pubsub"
@@ -34,13 +35,32 @@ func (n *Node) openSentinel(context.Context) error {
 		Self: sentinel.Node{ID: n.dir.Node(), Name: n.cfg.Name, Addr: n.cfg.Advertise.Client},
 		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
-		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) && !n.isStandby() },
+		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) && !n.isClosed() },
 		Evict:  n.evictClients,
 	})
 	return nil
 }
 
 func (n *Node) isStandby() bool { return n.started.Load() && n.backups.IsStandby() }
+
+// isClosed also counts a cluster whose leaders may be about to close it.
+func (n *Node) isClosed() bool {
+	return n.isStandby() || n.started.Load() && slices.ContainsFunc(n.groupReplicas(), (*group.Group).Unconfirmed)
+}
+
+// isConfirmed says whether the cluster has been up since it last opened with a standby, or got one. The nodes
+// keep that only in memory and pass it on in their reports, so it is lost exactly if all are down together.
+func (n *Node) isConfirmed() bool {
+	if n.confirmed.Load() {
+		return true
+	}
+	for _, other := range n.peers.Table().Nodes {
+		if other.Report.Host.Confirmed {
+			n.confirmed.Store(true)
+		}
+	}
+	return n.confirmed.Load()
+}
 
 // evictClients closes all connections of a former master. At a standby, which may stay one for years,
 // it does so only once.

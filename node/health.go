@@ -35,8 +35,8 @@ func (c cluster) NodeReady() error {
 
 // ClientReady returns nil unless this node is cut off, shutting down or part of a standby.
 func (c cluster) ClientReady() error {
-	if c.n.isStandby() {
-		return errors.New("this cluster is a standby")
+	if c.n.isClosed() {
+		return errors.New("this cluster is a standby, or waits for `backup follow`")
 	}
 	return c.connected()
 }

@@ -60,6 +60,7 @@ func (n *Node) openGroup(ctx context.Context, dir *datadir.Replica) (*group.Grou
 	c.Awaited = func(hash uint64) bool { return n.tickets.Awaited(gid, hash) }
 	c.Upkeep = n.upkeep.Add
 	c.Deliver = n.deliverToFeed
+	c.Confirmed = n.isConfirmed
 	c.NewKeys = n.notify.NewKeys
 	n.metrics.Group(&c, n.peers.Wake)
 	n.timeAppends(&c.Consensus.Metrics)

@@ -106,6 +106,7 @@ func (n *Node) openBackups(context.Context) error {
 		Users:     n.storedUsers,
 		Notify:    n.notify,
 		Caches:    n.caches,
+		Confirm:   func() { n.confirmed.Store(true) },
 		Wrote:     n.countWrite,
 		SpareDisk: func() int64 { return n.disk.State().Free - n.disk.Threshold() },
 	})
@@ -156,7 +157,9 @@ func (c cluster) Status(ctx context.Context) api.Status {
 	s.LastBackup = lastBackup
 	s.Problems = append(s.Problems, problems...)
 	s.Standby = c.n.backups.Standby()
-	if s.Standby != nil && s.Standby.Problem != "" {
+	if s.Standby != nil && s.Standby.Unconfirmed {
+		s.Problems = append(s.Problems, s.Standby.Problem)
+	} else if s.Standby != nil && s.Standby.Problem != "" {
 		s.Problems = append(s.Problems, "the standby cannot go on: "+s.Standby.Problem)
 	}
 	s.Caches = caches

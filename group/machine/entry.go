@@ -35,10 +35,11 @@ const (
 	SetOffset             // say how far log time is ahead of the clocks; since version 9
 	Feeds                 // give shards the list of feeds, and start their outboxes; since version 9
 	Relayed               // delete the blocks of outboxes that their stream has; since version 9
+	Unconfirm             // close the shards that have a standby, after the whole cluster was down; since version 9
 	kinds
 )
 
-var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier", "count", "caches", "evict", "set-offset", "feeds", "relayed"}
+var kindNames = [...]string{"term-start", "batches", "tick", "configs", "chunks", "drop", "served", "freeze", "upgrade", "track", "cutover", "repair", "barrier", "count", "caches", "evict", "set-offset", "feeds", "relayed", "unconfirm"}
 
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {

@@ -21,7 +21,7 @@ func EncodeRecovered(generation uint64) []byte {
 // pausable says whether a paused group refuses entries of this kind.
 func (k Kind) pausable() bool {
 	return k != Batches && k != Tick && k != Upgrade && k != Repair && k != Barrier && k != Caches && k != Evict && k != SetOffset &&
-		k != Feeds && k != Relayed
+		k != Feeds && k != Relayed && k != Unconfirm
 }
 
 func (m *Machine) repair(tx Tx, o migrate.Order) migrate.Outcome {

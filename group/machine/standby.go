@@ -35,7 +35,7 @@ func (m *Machine) closed(s shard.ID) bool { return m.role(s).Closed() }
 // changeRole executes the command of a standby.Change.
 func (m *Machine) changeRole(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 	change, ok := standby.ReadChange(c)
-	if !ok || change.Next.Stale && m.version < version.ClockOffset || change.Next.Registration != 0 && m.version < version.Terms {
+	if !ok || change.Next.Stale && m.version < version.ClockOffset || change.Next.NeedsTerms() && m.version < version.Terms {
 		return kv.ErrorReply(kv.TextSyntax)
 	}
 	if m.role(s).Term != change.Term {

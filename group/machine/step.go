@@ -81,6 +81,8 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 		res.Outcome = m.upgrade(tx, d.version)
 	case SetOffset:
 		res.Outcome = m.setOffset(tx, d.offset)
+	case Unconfirm:
+		res.Outcome = m.unconfirm()
 	case Barrier:
 		res.Outcome = m.changeBarrier(tx, d.barrier)
 	case Count:

@@ -47,6 +47,8 @@ type View struct {
 	caches   cacheTotals
 	feeds    *FeedView
 	used     useFunc
+
+	hasStandby bool
 }
 
 // GID returns the group.

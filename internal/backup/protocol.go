@@ -71,6 +71,8 @@ type Cut struct {
 	NextWithin int64 `json:"next_within,omitempty"`
 	// Problem goes with NextWithin, and says why a standby cannot go on.
 	Problem string `json:"problem,omitempty"`
+	// Follower goes with NextWithin too, and asks to be the one that applies points. Since cluster version 9.
+	Follower string `json:"follower,omitempty"`
 
 	Idle  bool `json:"idle,omitempty"`  // only to PathRenew: the cut has not been read for minutes
 	Saved bool `json:"saved,omitempty"` // only to PathRelease: a whole backup of this Time is stored

@@ -17,6 +17,9 @@ const (
 	PathApply = "/v1/standby/apply" // see AppendApply
 )
 
+// FollowerLife is for how many ms after its last heartbeat a follower stays the one that applies points.
+const FollowerLife = 8000
+
 // RoleRequest reads the states of all shards, or with Next replaces them. After an error, any of them may be replaced.
 type RoleRequest struct {
 	Cluster string         `json:"cluster,omitempty"` // its id, which a change needs
@@ -48,9 +51,10 @@ type Site struct {
 	Version  version.Cluster `json:"version,omitempty"` // 0 at a node of release 0.8.0
 	Nodes    []string        `json:"nodes"`             // as in a Cut
 	Families *shard.Families `json:"key_families,omitempty"`
-	Followed bool            `json:"followed"`         // `backup follow` has been heard in time
-	Shards   standby.Shards  `json:"shards,omitempty"` // none after a change
-	Only     []shard.ID      `json:"only,omitempty"`   // after a partial read, those whose states are in Shards
+	Followed bool            `json:"followed"`           // `backup follow` has been heard in time
+	Follower string          `json:"follower,omitempty"` // the one that applies points at a standby, if any does
+	Shards   standby.Shards  `json:"shards,omitempty"`   // none after a change
+	Only     []shard.ID      `json:"only,omitempty"`     // after a partial read, those whose states are in Shards
 }
 
 // AppendApply appends the start of a request to PathApply. Records follow, of which those of one key are consecutive.

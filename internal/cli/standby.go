@@ -25,6 +25,8 @@ func (c *command) standby() *ucli.Command {
 		},
 		promote,
 		backupCommand("check", "DEST", "compare every key of a standby with its restore point", c.checkStandby),
+		{Name: "open", Usage: "open a primary that waits for `backup follow` after it was down as a whole", Before: arity(0, 0), Action: c.openPrimary},
+		{Name: "forget", Usage: "unregister this primary's standby, so that it never waits", Before: arity(0, 0), Action: c.forgetStandby},
 	}}
 }
 
@@ -117,11 +119,35 @@ func (c *command) checkStandby(ctx context.Context, cmd *ucli.Command) error {
 	})
 }
 
+func (c *command) openPrimary(ctx context.Context, cmd *ucli.Command) error {
+	return c.runStandby(ctx, cmd, func(o archive.Options) (any, string, error) {
+		opened, err := archive.OpenUnconfirmed(ctx, o)
+		text := "this cluster is open already"
+		if opened {
+			text = "this cluster is open: if its standby was promoted, both now take writes until `shardkv backup follow` runs here"
+		}
+		return map[string]bool{"already_open": !opened}, text, err
+	})
+}
+
+func (c *command) forgetStandby(ctx context.Context, cmd *ucli.Command) error {
+	return c.runStandby(ctx, cmd, func(o archive.Options) (any, string, error) {
+		had, err := archive.Forget(ctx, o)
+		text := "no standby is registered"
+		if had {
+			text = "the standby is forgotten: stop its `shardkv backup follow`, or it registers again"
+		}
+		return map[string]bool{"forgotten": had}, text, err
+	})
+}
+
 // standbyText is the line of `status` for a standby.
 func standbyText(s *standby.Status) string {
 	switch {
 	case s == nil:
 		return ""
+	case s.Unconfirmed:
+		return "primary, closed to clients until `shardkv backup follow` confirms it\n"
 	case s.Point == "":
 		return "standby, closed to clients, without a whole point\n"
 	}

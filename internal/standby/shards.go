@@ -32,8 +32,11 @@ func (all Shards) HasWrites() bool { return all.opened() || all.has(Demoted) || 
 
 // opened says whether a shard has been opened, as opposed to being new.
 func (all Shards) opened() bool {
-	return slices.ContainsFunc(all, func(s State) bool { return !s.Closed() && s.Term > 0 })
+	return all.Unconfirmed() || slices.ContainsFunc(all, func(s State) bool { return !s.Closed() && s.Term > 0 })
 }
+
+// Unconfirmed says whether a shard of a primary waits for its term to be confirmed.
+func (all Shards) Unconfirmed() bool { return all.has(Unconfirmed) }
 
 // AnyClosed says whether a shard refuses clients.
 func (all Shards) AnyClosed() bool { return slices.ContainsFunc(all, State.Closed) }
@@ -179,6 +182,20 @@ func (all Shards) Registered() bool {
 	return !slices.ContainsFunc(all, func(s State) bool { return s.Registration != Registered })
 }
 
+// Has says whether any shard has a registration.
+func (all Shards) Has(r Registration) bool {
+	return slices.ContainsFunc(all, func(s State) bool { return s.Registration == r })
+}
+
+// Confirm opens the shards that are Unconfirmed.
+func (all Shards) Confirm() Shards {
+	return all.next(func(s *State) {
+		if s.Role == Unconfirmed {
+			s.Role = Primary
+		}
+	})
+}
+
 // Register changes only the registration.
 func (all Shards) Register(r Registration) Shards {
 	return all.next(func(s *State) { s.Registration = r })
@@ -187,8 +204,10 @@ func (all Shards) Register(r Registration) Shards {
 // Owner is what a destination says of the clusters that have saved points there.
 type Owner struct {
 	Cluster string           // the present one
-	Final   bool             // the newest point is its final one
-	Former  map[string]int64 // the time of the last point of each earlier one
+	Term    int64            // the destination's highest, or 0 if it has none
+	Since   int64            // the number of the last point before the present one took over
+	Final   bool             // the newest point is its final one, and of this term
+	Former  map[string]int64 // the earlier ones; the values only name their last points, by time
 }
 
 // Knows says whether a cluster's points belong to the destination's history.
@@ -200,9 +219,14 @@ func (o Owner) Knows(cluster string) bool {
 // NeedsForce says whether another cluster may still be open for the destination.
 func (o Owner) NeedsForce(cluster string) bool { return o.Cluster != cluster && !o.Final }
 
-// Deposes says whether another cluster has taken the destination since this one last opened.
-// One that has opened without the destination stays open only if it had a point of its successor.
-func (o Owner) Deposes(cluster string, all Shards) bool {
-	last, former := o.Former[cluster]
-	return former && o.Cluster != cluster && last >= all.Oldest().Time
+// Confirms says whether a cluster that was down may open. A destination without a term has no standby, so it cannot tell.
+func (o Owner) Confirms(cluster string) bool { return o.Cluster == cluster && o.Term > 0 }
+
+// Succeeds says whether another cluster has taken the destination from this one.
+func (o Owner) Succeeds(cluster string) bool { return o.Cluster != cluster && o.Knows(cluster) }
+
+// Deposes says whether it has done so since this one last opened. opened is the number of the destination's
+// point with which it did, or 0. Only a cluster that has opened without the destination can have a later one.
+func (o Owner) Deposes(cluster string, opened int64) bool {
+	return o.Succeeds(cluster) && opened <= o.Since
 }

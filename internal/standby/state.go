@@ -16,11 +16,12 @@ type Role uint8
 
 // All roles but Primary are closed to clients.
 const (
-	Primary   Role = iota
-	Demoted        // it has writes that a final point has yet to save
-	Standby        // it applies points
-	Promoting      // it applies points for a promotion, and `backup follow` keeps away
-	Deposed        // it has writes that no point has, and another cluster owns the destination
+	Primary     Role = iota
+	Demoted          // it has writes that a final point has yet to save
+	Standby          // it applies points
+	Promoting        // it applies points for a promotion, and `backup follow` keeps away
+	Deposed          // it has writes that no point has, and another cluster owns the destination
+	Unconfirmed      // it was open when the whole cluster went down, and a standby may have taken over; since cluster version 9
 	roles
 )
 
@@ -73,8 +74,14 @@ func (s State) Applies(term uint64) bool { return s.follows() && s.Term == term 
 
 func (s State) follows() bool { return s.Role == Standby || s.Role == Promoting }
 
-// PointTime returns the time of the point that a closed shard holds whole, or 0.
+// UnconfirmedTime takes the place of a point's time in the reports of nodes.
+const UnconfirmedTime = -1
+
+// PointTime returns the time of the point that a closed shard holds whole, or 0, or UnconfirmedTime.
 func (s State) PointTime() int64 {
+	if s.Role == Unconfirmed {
+		return UnconfirmedTime
+	}
 	if !s.follows() {
 		return 0
 	}
@@ -89,6 +96,18 @@ const recoveryTerms = 1 << 32
 func (s State) Recovered() State {
 	s.Term = (s.Term + recoveryTerms) | 1
 	return s
+}
+
+// NeedsTerms says whether the state exists only from cluster version 9 on.
+func (s State) NeedsTerms() bool { return s.Role == Unconfirmed || s.Registration != Unregistered }
+
+// OpenWithStandby says whether the shard must close after the whole cluster was down.
+func (s State) OpenWithStandby() bool { return !s.Closed() && s.Registration == Registered }
+
+// Unconfirm closes such a shard.
+func (s State) Unconfirm() State {
+	s.Role = Unconfirmed
+	return s.Recovered()
 }
 
 // MarkStale returns the state after the cluster's clocks were corrected. It ends the present run,

@@ -29,11 +29,22 @@ type catalog struct {
 	// Former has the time in ms of the last point of each cluster that a promotion has replaced. Since format 6.
 	Former map[string]int64 `json:"former,omitempty"`
 
+	// Term is the destination's highest when the catalog was written. With terms, Cluster and Former are only copies.
+	Term  int64 `json:"term,omitempty"`
+	terms terms // only after adopt
+
 	// ClusterVersion is that of the Cluster, from 9 on. Release 0.8.0 ignores and drops it.
 	ClusterVersion version.Cluster `json:"cluster_version,omitempty"`
 
 	InSeries bool   `json:"in_series,omitempty"` // the newest catalog is in catalogsDir, and manifest.json only a copy
 	Replaces string `json:"replaces,omitempty"`  // the checksum of a manifest.json that is older than the series
+}
+
+func (c *catalog) addFormer(cluster string, lastPoint int64) {
+	if c.Former == nil {
+		c.Former = map[string]int64{}
+	}
+	c.Former[cluster] = lastPoint
 }
 
 func readCatalog(ctx context.Context, s Storage) (catalog, error) {

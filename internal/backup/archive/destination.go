@@ -31,14 +31,19 @@ type destination struct {
 // openDestination also returns the newest point, or the zero Point. With force it takes the lock from a living follower.
 func openDestination(ctx context.Context, s Storage, force bool) (*destination, Point, error) {
 	// The first look spares a plain backup the lock file.
-	if _, err := readForFollower(ctx, s); err != nil {
-		return nil, Point{}, err
+	if c, err := readCatalog(ctx, s); err != nil || c.Follower == "" {
+		if _, err := readForFollower(ctx, s); err != nil {
+			return nil, Point{}, err
+		}
 	}
 	l, err := s.lock(ctx, force)
 	if err != nil {
 		return nil, Point{}, err
 	}
 	found, err := readForFollower(ctx, s)
+	if err == nil {
+		err = found.catalog.readTerms(ctx, s)
+	}
 	if err != nil {
 		l.release()
 		return nil, Point{}, err
@@ -85,6 +90,12 @@ func plainBackupError(s Storage) error {
 	return conflictError(fmt.Sprintf("%s already holds a backup of `backup create`, or part of one: choose another destination", s.path("")))
 }
 
+func otherClusterError(s Storage, owner, cluster string) error {
+	return conflictError(fmt.Sprintf("%s holds restore points of another cluster (%.40s, not %.40s): check --addr; "+
+		"a new cluster needs a new destination, even if it was restored from this one; "+
+		"if this cluster is to be a standby, run `shardkv standby demote` first", s.path(""), owner, cluster))
+}
+
 func disappearedError(path string) error {
 	return fmt.Errorf("%s has disappeared: bring the destination back, or restart `backup follow`", path)
 }
@@ -94,8 +105,7 @@ func (d *destination) claim(ctx context.Context, cluster string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.catalog.Cluster != "" && d.catalog.Cluster != cluster {
-		return conflictError(fmt.Sprintf("%s holds restore points of another cluster (%.40s, not %.40s): check --addr; "+
-			"a new cluster needs a new destination, even if it was restored from this one", d.storage.path(""), d.catalog.Cluster, cluster))
+		return otherClusterError(d.storage, d.catalog.Cluster, cluster)
 	}
 	if d.claimed {
 		return nil
@@ -113,19 +123,24 @@ func (d *destination) noteVersion(v version.Cluster) {
 	d.catalog.ClusterVersion = v
 }
 
-// takeOver is claim for a cluster that is promoted. The catalog's format keeps older releases away,
-// whose followers would not close their cluster.
-func (d *destination) takeOver(ctx context.Context, cluster string, newest Point) error {
+// takeOver is claim for a cluster that is promoted, with a new term or only in the catalog. The catalog's
+// format keeps older releases away, whose followers would not close their cluster.
+func (d *destination) takeOver(ctx context.Context, cluster string, newest Point, withTerm bool) error {
 	if former := d.catalog.Cluster; former != cluster {
-		if d.catalog.Former == nil {
-			d.catalog.Former = map[string]int64{}
+		d.catalog.addFormer(former, newest.Time.UnixMilli())
+	}
+	if withTerm {
+		if err := d.beginTerm(ctx, cluster, newest); err != nil {
+			return err
 		}
-		d.catalog.Former[former] = newest.Time.UnixMilli()
 	}
 	d.catalog.Version = max(d.catalog.Version, withCopies)
 	d.catalog.Cluster = cluster
 	d.catalog.Newest = newest.name()
-	return d.claim(ctx, cluster)
+	if err := d.claim(ctx, cluster); !withTerm || !isFull(err) {
+		return err
+	}
+	return nil // The term is enough.
 }
 
 // replaceCatalog also works on a full disk, since pruning needs it. The caller holds d.mu.
@@ -138,7 +153,7 @@ func (d *destination) replaceCatalog(ctx context.Context) error {
 // guard calls fn if the destination is still this follower's. The catalog reveals a follower
 // that came and went while this one was suspended. The caller holds d.mu.
 func (d *destination) guard(ctx context.Context, fn func(context.Context) error) error {
-	return d.lock.guard(ctx, func(ctx context.Context) error {
+	return d.guardTerm(ctx, func(ctx context.Context) error {
 		stored, err := readCatalog(ctx, d.storage)
 		missing := errors.Is(err, fs.ErrNotExist)
 		switch {
@@ -149,6 +164,7 @@ func (d *destination) guard(ctx context.Context, fn func(context.Context) error)
 			return err
 		case stored.Follower == "":
 			return plainBackupError(d.storage)
+		case stored.Term < d.catalog.Term: // It was written late.
 		case stored.Follower != d.catalog.Follower && (d.claimed || stored.Checksum != d.catalog.Checksum):
 			return inUseError(d.storage)
 		}
@@ -165,16 +181,20 @@ func (d *destination) check(ctx context.Context) error {
 
 // commit adds a point whose data files are stored. After an error the point may exist or
 // not, so the caller must repeat the call before it adds another.
+//
+// The catalog names the point only if the lock has outlasted the write of its manifest. Every
+// successor then sees the point and goes on from it, so a standby never applies a stray.
 func (d *destination) commit(ctx context.Context, m *manifest) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p := m.point()
+	m.Term = d.catalog.Term
 	err := d.guard(ctx, func(ctx context.Context) error {
 		if err := writePoint(ctx, d.storage, m); err != nil {
 			return err
 		}
 		d.catalog.Newest = p.name()
-		return d.writer.write(ctx, d.catalog)
+		return d.lock.guard(ctx, func(ctx context.Context) error { return d.writer.write(ctx, d.catalog) })
 	})
 	if err == nil && p.Full {
 		d.bases = append(d.bases, p)

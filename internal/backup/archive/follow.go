@@ -29,9 +29,9 @@ const (
 // Schedule says how often Follow saves a point, and how far back the points must reach.
 type Schedule struct{ Every, Keep time.Duration }
 
-// followAsPrimary saves and prunes restore points until ctx ends, the cluster's role changes, or the
-// destination belongs to another follower or cluster. It also says whether the destination had been this follower's.
-func followAsPrimary(ctx context.Context, o Options, schedule Schedule, saved func(Point)) (claimed bool, err error) {
+// followAsPrimary saves and prunes restore points until ctx ends, the cluster's role changes, the
+// destination belongs to another follower or cluster, or this host is cut off from the cluster.
+func followAsPrimary(ctx context.Context, o Options, schedule Schedule, saved func(Point)) (opened bool, err error) {
 	w, err := OpenWriter(ctx, o)
 	if err != nil {
 		return false, err
@@ -44,9 +44,12 @@ func followAsPrimary(ctx context.Context, o Options, schedule Schedule, saved fu
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	backoff := firstBackoff
-	for ctx.Err() == nil {
+	for answered := time.Now(); ctx.Err() == nil; {
 		start := time.Now()
 		p, err := f.save(ctx)
+		if !errors.As(err, new(silentError)) {
+			answered = time.Now()
+		}
 		var pause time.Duration
 		switch {
 		case err == nil && w.parent.manifest.Final:
@@ -58,8 +61,8 @@ func followAsPrimary(ctx context.Context, o Options, schedule Schedule, saved fu
 			f.notePoint(p, start)
 			pause = f.Every - time.Since(start)
 			backoff = firstBackoff
-		case isConflict(err), errors.Is(err, errRoleChanged):
-			return w.dest.claimed, err
+		case isConflict(err), errors.Is(err, errRoleChanged), time.Since(answered) > leaseExpiry:
+			return true, err
 		case ctx.Err() != nil:
 			return true, nil
 		default:
@@ -81,17 +84,20 @@ func (f *follower) pause(ctx context.Context, d time.Duration) {
 			return
 		}
 		asking, cancel := context.WithDeadline(ctx, end)
-		s, err := f.o.readSite(asking)
+		s, err := f.o.readSiteToFollow(asking)
 		cancel()
 		if err == nil && s.Shards.Role() != standby.Primary {
 			return
+		}
+		if err == nil && f.o.Storage.overwrites() { // A bucket charges for each look.
+			_ = f.acceptRegistration(ctx, s) // The next point reports a failure.
 		}
 	}
 }
 
 // readRole precedes a cut, and a further attempt to list a final point. It finds out whether the point is final, or must not be saved.
 func (f *follower) readRole(ctx context.Context) error {
-	s, err := f.o.readSiteOrClose(ctx)
+	s, err := f.o.readSiteToFollow(ctx)
 	switch {
 	case err != nil:
 		return err

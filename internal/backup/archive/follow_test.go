@@ -50,7 +50,7 @@ func TestFollowerKilledAtEveryStep(t *testing.T) {
 func TestOutageAtEveryRequest(t *testing.T) {
 	var opened, pruned int
 	simulate(t, nil, func(r *rig) {
-		_ = (&site{Options: r.Options}).closeIfDeposed(r.t.Context()) // as a follower does before it opens
+		_ = (&site{Options: r.Options}).checkTerm(r.t.Context()) // as a follower does before it opens
 		defer r.open().Close()
 		opened = r.mem.requests
 	})

@@ -77,8 +77,8 @@ func (l *lease) take(ctx context.Context, force bool) (held bool, err error) {
 		return false, err
 	}
 	wake.Sleep(ctx, leasePoll) // of followers that start together, the one that is listed first wins
-	_, err = l.check(ctx)
-	return held, err
+	// A second write outranks a renewal of the old holder that is still under way.
+	return held, l.extend(ctx, l.id)
 }
 
 func (l *lease) series() series { return series{l.storage, leasesDir} }

@@ -141,5 +141,8 @@ func listPoints(ctx context.Context, s Storage) ([]Point, error) {
 			}
 		}
 	}
-	return slices.DeleteFunc(points, func(p Point) bool { return !p.Full && full[p.cutKey()] }), err
+	if err != nil {
+		return nil, err
+	}
+	return withoutStrays(ctx, s, slices.DeleteFunc(points, func(p Point) bool { return !p.Full && full[p.cutKey()] }))
 }

@@ -24,6 +24,7 @@ const (
 	withPatches   = 5 // that of restore points with sort keys, which release 0.6 cannot read
 	withCopies    = 6 // that of full points that are copies of an increment's cut, which release 0.7 cannot read
 	withOnce      = 7 // that of restore points with records of ONCE, which release 0.8 cannot read
+	withTerms     = 7 // that of a catalog whose destination has terms, which release 0.8 would not heed
 	newestFormat  = withOnce
 	manifestName  = "manifest.json"
 	maxManifest   = 256 << 20 // about a million files, or 4 TiB of records

@@ -61,6 +61,8 @@ type lineage struct {
 	// Final says that the cluster was closed, so that another may be promoted. Since format 6.
 	Final bool `json:"final,omitempty"`
 
+	Term int64 `json:"term,omitempty"` // of the destination, if that has terms
+
 	// Only increments have these. Their parent is the previous point.
 	ParentChecksum string          `json:"parent_checksum,omitempty"`
 	Replaced       backup.Replaced `json:"replaced,omitempty"`

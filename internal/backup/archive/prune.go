@@ -81,28 +81,27 @@ func (d *destination) unlist(ctx context.Context, oldest int64) error {
 // removeUnfinished removes what attempts at points after the newest have left, and at full copies
 // other than the one with the number copying.
 func (d *destination) removeUnfinished(ctx context.Context, newest Point, copying int64) error {
-	return d.lock.guard(ctx, func(ctx context.Context) error {
-		if err := d.check(ctx); err != nil {
-			return err
-		}
-		points, err := listPoints(ctx, d.storage)
-		if err != nil {
-			return err
-		}
-		needed := map[int64]bool{copying: true}
-		for _, p := range points {
-			needed[p.base] = true
-		}
-		return d.sweep(ctx, func(number int64, name string) bool {
-			return number > newest.number || strings.Contains(name, copyMark) && !needed[number]
-		})
+	points, err := listPoints(ctx, d.storage)
+	if err != nil {
+		return err
+	}
+	needed := map[int64]bool{copying: true}
+	for _, p := range points {
+		needed[p.base] = true
+	}
+	return d.sweep(ctx, func(number int64, name string) bool {
+		return number > newest.number || strings.Contains(name, copyMark) && !needed[number]
 	})
 }
 
-// sweep removes some files of points, manifests first.
+// sweep removes some files of points, manifests first. It checks the lock after it has listed them,
+// so that none is a successor's, however late the removal comes.
 func (d *destination) sweep(ctx context.Context, unwanted func(number int64, name string) bool) error {
 	for _, dir := range []string{pointsDir, dataDir} {
 		names, err := d.storage.list(ctx, dir)
+		if err == nil {
+			err = d.check(ctx)
+		}
 		if err != nil {
 			return err
 		}

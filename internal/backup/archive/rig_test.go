@@ -136,6 +136,8 @@ func (c *fakeCluster) post(ctx context.Context, path string, in, out any) error 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch path {
+	case backup.PathRole:
+		out.(*backup.Site).Cluster = c.id
 	case backup.PathCut:
 		c.pinned++
 		cut := backup.Cut{ID: rand.Uint64() | 1, Time: time.Now().Add(c.skew).UnixMilli(), Shards: c.groups, Cluster: c.id, Lasting: true}

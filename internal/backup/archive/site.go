@@ -25,23 +25,30 @@ func (o Options) readSite(ctx context.Context) (*site, error) {
 	return s, err
 }
 
-// readAnswering returns a site with only the shards whose groups answer, or nil. It serves only to close them.
-func (o Options) readAnswering(ctx context.Context) *site {
+// readAnswering returns a site with only the shards whose groups answer. It serves only to close or confirm them.
+func (o Options) readAnswering(ctx context.Context) (*site, error) {
 	s := &site{Options: o}
-	if err := o.Post(ctx, backup.PathRole, backup.RoleRequest{Partial: true}, &s.Site); err != nil || s.Shards == nil {
-		return nil
-	}
-	return s
+	return s, o.Post(ctx, backup.PathRole, backup.RoleRequest{Partial: true}, &s.Site)
 }
 
-// readSiteOrClose is readSite for Follow. A group that is down must not keep the others of a deposed cluster open.
-func (o Options) readSiteOrClose(ctx context.Context) (*site, error) {
+// silentError means that no group answers, so another host may do better.
+type silentError struct{ error }
+
+func (e silentError) Unwrap() error { return e.error }
+
+// readSiteToFollow is readSite that also confirms a primary that was down. A group that is down
+// must not keep the others waiting, or those of a deposed cluster open.
+func (o Options) readSiteToFollow(ctx context.Context) (*site, error) {
 	s, err := o.readSite(ctx)
-	if err == nil {
-		return s, nil
+	known := s
+	if err != nil {
+		var silence error
+		if known, silence = o.readAnswering(ctx); silence != nil {
+			return s, silentError{err}
+		}
 	}
-	if part := o.readAnswering(ctx); part != nil && part.Shards.AnyOpen() {
-		_ = part.closeIfDeposed(ctx) // The caller tries again.
+	if known.Shards.Unconfirmed() || err != nil && known.Shards.AnyOpen() {
+		_ = known.checkTerm(ctx) // The caller tries again.
 	}
 	return s, err
 }
@@ -107,13 +114,18 @@ func listHead(ctx context.Context, s Storage) (head, error) {
 }
 
 func headAt(ctx context.Context, s Storage, c catalog, newest Point) (head, error) {
+	if err := c.readTerms(ctx, s); err != nil {
+		return head{}, err
+	}
 	m, err := readPoint(ctx, s, newest.name())
 	if isDamage(err) {
 		err = nil
 		m.Summary = Summary{ID: newest.ID, Time: newest.Time, Keys: newest.Keys, StoredBytes: newest.StoredBytes}
 		m.lineage = lineage{Number: newest.number, Base: newest.base}
 	}
-	return head{standby.Owner{Cluster: c.Cluster, Final: m.Final && m.Cluster == c.Cluster, Former: c.Former}, m, c.ClusterVersion}, err
+	final := m.Final && m.Cluster == c.Cluster && m.Term == c.Term
+	owner := standby.Owner{Cluster: c.Cluster, Term: c.Term, Since: c.terms.since, Final: final, Former: c.Former}
+	return head{owner, m, c.ClusterVersion}, err
 }
 
 // settle makes a standby of a demoted cluster, if the destination has its final point.
@@ -138,7 +150,7 @@ func (s *site) settle(ctx context.Context) error {
 			return err
 		}
 		if m.SkippedCaches && m.Settings != nil && len(m.Settings.Caches) > 0 {
-			s.note("this cluster is reloaded, since with --skip-caches no point would ever delete the keys of its caches")
+			s.note("all data is copied again, since with --skip-caches no point would ever delete the keys of its caches")
 			return s.change(ctx, s.Shards.Discard(), nil)
 		}
 		return s.change(ctx, s.Shards.Settle(), nil)
@@ -155,17 +167,47 @@ func (s *site) endsAt(final *manifest) bool {
 func (s *site) closeRest(ctx context.Context) error {
 	role := s.Shards.Role()
 	closed := role == standby.Deposed || role == standby.Standby
-	if !closed || !s.Shards.AnyOpen() {
+	if !closed || !s.Shards.AnyOpen() && !s.Shards.Unconfirmed() {
 		return nil
 	}
 	return s.change(ctx, s.Shards.Become(role), nil)
 }
 
-// closeIfDeposed closes a primary whose destination another cluster has taken over.
-func (s *site) closeIfDeposed(ctx context.Context) error {
+// checkTerm compares a primary with the destination's owner. It opens the shards that wait for that,
+// closes a cluster that is deposed, and returns a conflictError for any other that is not the owner.
+func (s *site) checkTerm(ctx context.Context) error {
 	h, err := readHead(ctx, s.Storage)
-	if err != nil || !h.Deposes(s.id(), s.Shards) {
+	switch {
+	case err != nil:
 		return nil // Saving reports a destination that cannot be read.
+	case h.Confirms(s.id()) && s.Shards.Unconfirmed() && s.saves():
+		s.note("no standby was promoted while this cluster was down, so it opens")
+		return s.change(ctx, s.Shards.Confirm(), nil)
+	case h.Cluster == s.id():
+		return nil
+	case h.Succeeds(s.id()):
+		return s.closeIfDeposed(ctx, h)
+	}
+	return otherClusterError(s.Storage, h.Cluster, s.id())
+}
+
+func (s *site) closeIfDeposed(ctx context.Context, h head) error {
+	points, err := listPoints(ctx, s.Storage)
+	if err != nil {
+		return err
+	}
+	own := s.Shards.Oldest()
+	var opened int64
+	for _, p := range points {
+		if p.cutKey() == (cutKey{own.Number, own.ID}) {
+			opened = p.number
+		}
+		if p.Time.UnixMilli() == h.Former[s.id()] { // A promotion without a term names the point only by its time.
+			h.Since = max(h.Since, p.number)
+		}
+	}
+	if !h.Deposes(s.id(), opened) {
+		return otherClusterError(s.Storage, h.Cluster, s.id())
 	}
 	// The other cluster may have gone on from a final point that was listed only after settle had looked.
 	if err := s.settle(ctx); err != nil || s.Shards.Role() == standby.Standby {

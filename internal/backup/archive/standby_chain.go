@@ -34,7 +34,7 @@ func (s *site) catchUp(ctx context.Context, h head) (current bool, err error) {
 	reached := s.Shards.Base().Number
 	if from.Number == 0 || isDamage(damage) && reached == from.Number && newest.base > reached {
 		if damage != nil {
-			s.Warn(fmt.Sprintf("%v, so the standby is reloaded from a later full point", damage))
+			s.Warn(fmt.Sprintf("%v, so all data is copied again from a later full point", damage))
 		}
 		damage = s.reload(ctx, newest)
 	}
@@ -72,7 +72,7 @@ func (s *site) checkDiscard(h head) error {
 }
 
 func (s *site) divergedError() error {
-	return fmt.Errorf("the points in %s do not continue the standby's: check the destination, or reload the standby with `shardkv standby demote --discard`", s.Storage.path(""))
+	return fmt.Errorf("the points in %s do not continue the standby's: check the destination, or copy all data again with `shardkv standby demote --discard`", s.Storage.path(""))
 }
 
 // incrementsAfter returns the manifests that follow a point, oldest first, up to any damage.
@@ -119,16 +119,23 @@ func (s *site) manifestsBetween(ctx context.Context, h head, first, last int64) 
 	if err != nil {
 		return nil, err
 	}
+	history, err := listPoints(ctx, s.Storage) // It has no strays, and no increment that was copied.
+	if err != nil {
+		return nil, err
+	}
+	ids := map[int64]string{}
+	for _, p := range history {
+		ids[p.number] = p.ID
+	}
 	var points []Point
 	for _, name := range names {
-		if p, ok := parsePoint(pointsDir + name); ok && first <= p.number && p.number <= last {
+		if p, ok := parsePoint(pointsDir + name); ok && first <= p.number && p.number <= last && p.ID == ids[p.number] {
 			points = append(points, p)
 		}
 	}
 	listed, damage, err := readPoints(ctx, s.Storage, points)
 	for i, m := range listed {
-		// A deposed primary may have added a point whose number its successor has used.
-		if _, twice := manifests[m.Number]; damage[i] == nil && m.Increment == "" && (!twice || m.Cluster == h.Cluster) {
+		if damage[i] == nil && m.Increment == "" {
 			manifests[m.Number] = m
 		}
 	}

@@ -115,6 +115,6 @@ func reportKey(wanted func(backup.Record) bool) func(backup.Record) error {
 		if !wanted(rec) {
 			return nil
 		}
-		return fmt.Errorf("the key %s differs between the standby and its point: reload the standby with `shardkv standby demote --discard`", rec.Name().Quoted())
+		return fmt.Errorf("the key %s differs between the standby and its point: copy all data again with `shardkv standby demote --discard`", rec.Name().Quoted())
 	}
 }

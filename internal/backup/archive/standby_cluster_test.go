@@ -41,8 +41,14 @@ type simCluster struct {
 	pins    map[uint64]map[shard.GID]backup.Pin
 	overdue time.Time
 	problem string
+	heard   string // the last follower
+	heardAt int64
 	events  string    // stands for all settings
 	down    shard.GID // a group that does not answer, or 0
+	off     bool      // no node answers
+	stalls  bool      // one of its next writes to the destination stalls
+	// ahead is by how much its clock is wrong in the times of points. Keys expire by the right one, so that they can be compared.
+	ahead time.Duration
 }
 
 func newSimCluster(w *standbyWorld, id string, groups int) *simCluster {
@@ -73,6 +79,13 @@ func (c *simCluster) restart(g *simGroup) {
 	m, err := machine.Load(g.config, g.rows)
 	must(c.w.t, err)
 	g.m = m
+}
+
+// boot is restart after the whole site was down.
+func (c *simCluster) boot(g *simGroup) {
+	c.restart(g)
+	g.step(machine.EncodeUnconfirm(logTime()))
+	clear(c.pins)
 }
 
 // recover has a group go on from a replica that lacks the latest entries.
@@ -194,6 +207,9 @@ func (c *simCluster) post(ctx context.Context, path string, in, out any) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if c.off {
+		return Transient{Err: errOutage}
+	}
 	switch path {
 	case backup.PathRole:
 		return c.role(in.(backup.RoleRequest), out.(*backup.Site))
@@ -205,7 +221,7 @@ func (c *simCluster) post(ctx context.Context, path string, in, out any) error {
 		}
 	case backup.PathCut:
 		c.seq++
-		cut := backup.Cut{ID: w.Uint64() | 1, Time: logTime(), Shards: simShards, Cluster: c.id, Lasting: true, Resumable: true, Copyable: true}
+		cut := backup.Cut{ID: w.Uint64() | 1, Time: logTime() + c.ahead.Milliseconds(), Shards: simShards, Cluster: c.id, Lasting: true, Resumable: true, Copyable: true}
 		cut.Settings = &backup.Settings{Events: c.events}
 		c.pins[cut.ID], cut.Sources = c.pin(in.(backup.CutRequest).Patches)
 		w.cuts[fmt.Sprintf("%016x", cut.ID)] = cutContents{exportPins(c.pins[cut.ID]), c.events}
@@ -213,7 +229,8 @@ func (c *simCluster) post(ctx context.Context, path string, in, out any) error {
 	case backup.PathRelease:
 		news := in.(backup.Cut)
 		delete(c.pins, news.ID)
-		if news.NextWithin > 0 {
+		if holder := c.follower(); news.NextWithin > 0 && (news.Saved || holder == "" || holder == news.Follower) {
+			c.heard, c.heardAt = news.Follower, logTime()
 			c.overdue = time.Now().Add(time.Duration(news.NextWithin) * time.Second)
 			c.problem = news.Problem
 		}
@@ -223,6 +240,13 @@ func (c *simCluster) post(ctx context.Context, path string, in, out any) error {
 	return nil
 }
 
+func (c *simCluster) follower() string {
+	if logTime()-c.heardAt >= backup.FollowerLife {
+		return ""
+	}
+	return c.heard
+}
+
 func (c *simCluster) role(req backup.RoleRequest, site *backup.Site) error {
 	if c.down != 0 && !req.Partial && req.Only == nil {
 		return Transient{Err: errOutage}
@@ -230,7 +254,7 @@ func (c *simCluster) role(req backup.RoleRequest, site *backup.Site) error {
 	if req.Next != nil {
 		return c.changeRoles(req)
 	}
-	*site = backup.Site{Cluster: c.id, Version: c.version, Followed: time.Now().Before(c.overdue)}
+	*site = backup.Site{Cluster: c.id, Version: c.version, Follower: c.follower(), Followed: time.Now().Before(c.overdue)}
 	for s, state := range c.states() {
 		if c.config.Owners[s] == c.down {
 			continue

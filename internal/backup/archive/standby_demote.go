@@ -44,8 +44,8 @@ func Demote(ctx context.Context, o Options, discard bool) (point time.Time, err 
 
 // discardAnswering says whether it has closed the shards whose groups answer.
 func (o Options) discardAnswering(ctx context.Context) bool {
-	s := o.readAnswering(ctx)
-	return s != nil && s.change(ctx, s.Shards.Discard(), nil) == nil
+	s, err := o.readAnswering(ctx)
+	return err == nil && s.change(ctx, s.Shards.Discard(), nil) == nil
 }
 
 func pointTime(p standby.Point) time.Time {

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,27 +21,6 @@ func (w *standbyWorld) deliverLate() {
 	}
 	w.late = nil
 }
-
-// killable is the storage of a process, which cannot release its lease once it is killed.
-type killable struct {
-	*memStorage
-	life  context.Context
-	wrote func(name string) // may kill the process
-}
-
-func (s killable) lock(ctx context.Context, force bool) (lock, error) {
-	return acquireLease(ctx, s, force)
-}
-
-func (s killable) put(ctx context.Context, name string, data []byte) error {
-	if s.life.Err() != nil {
-		return errOutage
-	}
-	defer s.wrote(name)
-	return s.memStorage.put(ctx, name, data)
-}
-
-func (s killable) remove(ctx context.Context, name string) error { return s.put(ctx, name, nil) }
 
 // diesAfter says whether a process at a cluster dies after a write to the destination. That is
 // likelier during a change of roles, which has few writes.

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/standby"
+	"shardkv/internal/version"
 )
 
 const (
@@ -18,8 +20,6 @@ const (
 	maxApplyPause  = 8 * time.Second // after failures
 	heartbeatEvery = 5 * time.Second
 	heartbeatLife  = 20 // seconds
-	// takeoverTime is how long a forced promotion may need from taking the lock to naming the new owner.
-	takeoverTime = leaseExpiry + 10*time.Second
 	// After so long without a new point, and three intervals, a standby says that none comes.
 	minSilence = time.Minute
 )
@@ -31,14 +31,17 @@ var (
 )
 
 // Follow runs until ctx ends. At a primary it saves and prunes restore points, and calls saved with each.
-// At a standby it applies them. It fails only if it cannot open the destination at its start, or
-// if that belongs to another follower or cluster.
+// At a standby it applies them. While another follower does that, it waits to take over. It fails
+// only if it cannot open the destination at its start, or if that belongs to another cluster.
 func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)) error {
-	f := siteFollower{o: o, schedule: schedule, saved: saved, warner: warner{say: o.Warn}}
+	f := siteFollower{o: o, id: rand.Text(), schedule: schedule, saved: saved, warner: warner{say: o.Warn}}
 	for ctx.Err() == nil {
-		s, err := o.readSiteOrClose(ctx)
+		s, err := o.readSiteToFollow(ctx)
 		if err == nil && s.saves() {
 			err = s.review(ctx)
+		}
+		if isConflict(err) {
+			return err
 		}
 		if err != nil {
 			f.retryLater(ctx, err)
@@ -52,14 +55,14 @@ func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)
 // siteFollower is the state of Follow between the cluster's roles.
 type siteFollower struct {
 	o        Options
+	id       string // tells it from others at a standby
 	schedule Schedule
 	saved    func(Point)
 	warner
 
-	started    bool      // it has opened the destination, or followed as a standby
-	promotedAt time.Time // a promotion holds the destination until just after that
-	conflict   error     // that has ended the saving
-	giveUpAt   time.Time // until then the conflict may turn out to be a forced promotion
+	started  bool  // it has reached the destination, or followed as a standby
+	waiting  bool  // another follower has the destination
+	conflict error // ends Follow, unless the next look at the destination shows a promotion
 }
 
 func (f *siteFollower) retryLater(ctx context.Context, err error) {
@@ -73,31 +76,27 @@ func (f *siteFollower) retryLater(ctx context.Context, err error) {
 func (f *siteFollower) follow(ctx context.Context, s *site) error {
 	switch {
 	case !s.saves():
-		s.followAsStandby(ctx, f.schedule.Every)
+		s.followAsStandby(ctx, f.id, f.schedule.Every)
 		f.started = true
-		f.promotedAt = time.Now()
 		f.conflict = nil
 		return nil
-	case f.conflict != nil && !time.Now().Before(f.giveUpAt):
-		return f.conflict
 	case f.conflict != nil:
-		wake.Sleep(ctx, rolePoll)
-		return nil
+		return f.conflict
 	}
-	claimed, err := followAsPrimary(ctx, f.o, f.schedule, f.saved)
-	f.started = f.started || claimed
+	opened, err := followAsPrimary(ctx, f.o, f.schedule, f.saved)
+	f.started = f.started || opened
+	f.waiting = f.waiting && !opened
 	switch {
 	case err == nil || errors.Is(err, errRoleChanged):
-	case isConflict(err) && !claimed && time.Since(f.promotedAt) < 2*leaseExpiry:
+	case errors.Is(err, inUseError(f.o.Storage)):
+		if !f.waiting {
+			f.o.note(fmt.Sprintf("%v, so this one waits to take over", err))
+		}
+		f.started = true
+		f.waiting = true
 		wake.Sleep(ctx, rolePoll)
 	case isConflict(err):
 		f.conflict = err
-		if claimed && errors.Is(err, inUseError(f.o.Storage)) {
-			f.giveUpAt = time.Now().Add(takeoverTime)
-		}
-		if !claimed {
-			f.conflict = fmt.Errorf("%w; if this cluster is to be a standby, run `shardkv standby demote` first", err)
-		}
 	case !f.started:
 		return err
 	default:
@@ -117,11 +116,11 @@ func (s *site) review(ctx context.Context) error {
 	if err := s.settle(ctx); err != nil || !s.saves() {
 		return err
 	}
-	return s.closeIfDeposed(ctx)
+	return s.checkTerm(ctx)
 }
 
 // followAsStandby applies points until the cluster opens, and tells it why it cannot.
-func (s *site) followAsStandby(ctx context.Context, every time.Duration) {
+func (s *site) followAsStandby(ctx context.Context, id string, every time.Duration) {
 	var problem atomic.Value
 	var changed wake.Signal
 	var beating sync.WaitGroup
@@ -129,11 +128,12 @@ func (s *site) followAsStandby(ctx context.Context, every time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	problem.Store("")
+	watch := standbyWatch{o: s.Options, id: id, silence: max(minSilence, 3*every), advanced: time.Now()}
+	watch.named.Store(s.Version >= version.Terms)
 	beating.Go(func() {
 		for ctx.Err() == nil {
 			next := changed.Next()
-			// If this fails for long, the cluster says that follow is not running.
-			_ = s.Post(ctx, backup.PathRelease, backup.Cut{NextWithin: heartbeatLife, Problem: problem.Load().(string)}, new(struct{}))
+			watch.beat(ctx, problem.Load().(string))
 			select {
 			case <-next:
 			case <-time.After(heartbeatEvery):
@@ -142,7 +142,6 @@ func (s *site) followAsStandby(ctx context.Context, every time.Duration) {
 		}
 	})
 	s.note("this cluster is closed to clients, so points are applied and not saved")
-	watch := standbyWatch{o: s.Options, silence: max(minSilence, 3*every), advanced: time.Now()}
 	warner := warner{say: s.Warn}
 	for pause := rolePoll; ctx.Err() == nil; {
 		start := time.Now()
@@ -175,10 +174,37 @@ type standbyWatch struct {
 	silence  time.Duration
 	newest   int64     // the number of the destination's newest point
 	advanced time.Time // when that was first seen
+
+	id      string      // of the follower
+	named   atomic.Bool // the cluster is at a version that tells followers apart
+	waiting bool        // another follower applies the points
+}
+
+// beat tells the cluster that this follower runs. If that fails for long, the cluster says that none does.
+// It also asks to be the one that applies points, provided that this host reaches the destination.
+func (w *standbyWatch) beat(ctx context.Context, problem string) {
+	news := backup.Cut{NextWithin: heartbeatLife, Problem: problem}
+	looking, cancel := context.WithTimeout(ctx, tidyTimeout)
+	defer cancel()
+	if name, _ := w.o.Storage.first(looking, ""); name != "" && w.named.Load() {
+		news.Follower = w.id
+	}
+	_ = w.o.Post(ctx, backup.PathRelease, news, new(struct{}))
+}
+
+// yields says whether another follower applies the points. Two would do no harm, but end each other's runs.
+func (w *standbyWatch) yields(s *site) bool {
+	w.named.Store(s.Version >= version.Terms)
+	other := s.Follower != "" && s.Follower != w.id
+	if other && !w.waiting {
+		s.note("another `backup follow` applies the points, so this one waits to take over")
+	}
+	w.waiting = other
+	return other
 }
 
 func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
-	s, err := w.o.readSiteOrClose(ctx)
+	s, err := w.o.readSiteToFollow(ctx)
 	if err == nil {
 		err = s.closeRest(ctx)
 	}
@@ -192,6 +218,8 @@ func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
 		return false, errPromoting
 	case role == standby.Deposed:
 		return false, errDeposed
+	case w.yields(s):
+		return true, nil
 	}
 	h, err := readHead(ctx, s.Storage)
 	if err == nil && h.newest.Number < s.Shards.Newest().Number {

@@ -46,6 +46,9 @@ func Promote(ctx context.Context, o Options, force bool) (Promotion, error) {
 		p.site = s
 		return p.promote(ctx)
 	})
+	if isFull(err) {
+		err = fmt.Errorf("%w: make a little room there, or open without the destination by `shardkv standby promote --as-is`", err)
+	}
 	return p.Promotion, err
 }
 
@@ -55,6 +58,7 @@ type promoter struct {
 	Promotion
 	force      bool
 	dest       *destination // nil until it is locked
+	owns       bool         // the destination names this cluster
 	newest     Point
 	hasStandby bool          // the old primary becomes one, and both sites are at cluster version 9
 	last       standby.Point // the newest with the old primary's writes; zero until noteLoss
@@ -75,6 +79,9 @@ func (p *promoter) promote(ctx context.Context) error {
 			return err
 		}
 		p.dest, p.newest, err = openDestination(ctx, p.Storage, p.force)
+		if isConflict(err) && h.Final { // A follower that has waited for the lock finds nothing to save.
+			return Transient{Err: err}
+		}
 		if isConflict(err) {
 			return fmt.Errorf("%w; if it is the old primary's, try again in a moment, or add --force", err)
 		}
@@ -104,7 +111,7 @@ func (p *promoter) promote(ctx context.Context) error {
 		p.WritesLost = true
 	}
 	// A follower whose lock was taken must not list a final point later.
-	if err := p.dest.claim(ctx, p.id()); err != nil {
+	if err := p.takeDestination(ctx, h); err != nil {
 		return err
 	}
 	if err := p.dest.check(ctx); err != nil {
@@ -171,6 +178,24 @@ func (m *manifest) mayBeHandover() bool {
 	return !m.Final && !m.point().Full && len(m.Files) == 0 && len(m.Replaced) == 0
 }
 
+// takeDestination names the cluster as the owner, unless this promotion has done that.
+func (p *promoter) takeDestination(ctx context.Context, h head) error {
+	if p.owns {
+		return nil
+	}
+	if !p.bothFinalized(h) {
+		p.dest.noteVersion(0) // Its follower tells the version of this cluster.
+	}
+	withTerm := len(p.dest.catalog.terms.names) > 0 || p.bothFinalized(h) && h.Cluster != p.id()
+	if err := p.dest.takeOver(ctx, p.id(), p.newest, withTerm); err != nil {
+		return err
+	}
+	p.owns = true
+	own, _, _ := p.listRegistrations(ctx)
+	_ = p.removeRegistrations(ctx, own) // One that stays only makes the next primary wait for its follower.
+	return nil
+}
+
 // takeOver makes the destination this cluster's, and the cluster equal to its newest point.
 func (p *promoter) takeOver(ctx context.Context, h head) error {
 	// The route refuses a login that cannot set users, before anything has changed.
@@ -180,10 +205,7 @@ func (p *promoter) takeOver(ctx context.Context, h head) error {
 	if err := p.change(ctx, p.Shards.Become(standby.Promoting), nil); err != nil {
 		return err
 	}
-	if !p.bothFinalized(h) {
-		p.dest.noteVersion(0) // Its follower tells the version of this cluster.
-	}
-	if err := p.dest.takeOver(ctx, p.id(), p.newest); err != nil {
+	if err := p.takeDestination(ctx, h); err != nil {
 		return err
 	}
 	current, err := false, error(nil)
@@ -201,7 +223,13 @@ func (p *promoter) takeOver(ctx context.Context, h head) error {
 	if err := p.setSettings(ctx); err != nil || !current {
 		return err // Without a handover, the next point is full.
 	}
-	return p.handOver(ctx, &h.newest)
+	err = p.dest.lock.withReserve(func() error { return p.handOver(ctx, &h.newest) })
+	// Without a term, only the handover would end this cluster's own final point.
+	if isFull(err) && (p.dest.hasTerms() || h.newest.Cluster != p.id()) {
+		p.Warn(fmt.Sprintf("%v; make room there, since the next point is full", err))
+		return nil
+	}
+	return err
 }
 
 // setSettings gives the cluster the users, caches and notifications of its point.

@@ -65,24 +65,40 @@ func (s *site) removeRegistrations(ctx context.Context, names []string) error {
 	return nil
 }
 
-// acceptRegistration records in a primary's shards that a standby has registered at the Writer's destination.
+// acceptRegistration records in a primary's shards that a standby has registered, or removes a registration
+// that they have forgotten. It begins the destination's first term, by which Follow confirms the cluster.
 func (w *Writer) acceptRegistration(ctx context.Context, s *site) error {
 	if s.Version < version.Terms {
 		return nil
 	}
 	w.dest.noteVersion(s.Version)
-	w.hasStandby = s.Shards.Registered()
+	w.hasStandby = s.Shards.Registered() && w.dest.hasTerms()
 	if w.hasStandby {
 		return nil
 	}
+	forgotten := s.Shards.Has(standby.Forgotten)
 	_, others, err := s.listRegistrations(ctx)
-	if err != nil || len(others) == 0 {
+	if err != nil || len(others) == 0 && !(forgotten && w.dest.hasTerms()) {
 		return err
+	}
+	if err := w.dest.claim(ctx, s.id()); err != nil {
+		return err
+	}
+	if forgotten {
+		if err := s.removeRegistrations(ctx, others); err != nil {
+			return err
+		}
+		return s.change(ctx, s.Shards.Register(standby.Unregistered), nil)
+	}
+	if !w.dest.hasTerms() {
+		if err := w.dest.beginTerm(ctx, s.id(), w.newest); err != nil {
+			return err
+		}
 	}
 	if err := s.change(ctx, s.Shards.Register(standby.Registered), nil); err != nil {
 		return err
 	}
 	w.hasStandby = true
-	s.note("a standby has registered")
+	s.note("a standby has registered, so after this cluster was down as a whole, it opens only once `backup follow` runs")
 	return nil
 }

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -11,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"shardkv/internal/backup"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/standby"
@@ -20,13 +18,15 @@ import (
 
 // TestStandbySeeds runs Follow, Demote and Promote for two clusters in virtual time. Their requests
 // fail halfway, come late or twice, and they are killed, also between any two writes to the destination.
-// Shards move and groups restart at both sites, and those of the standby lose entries.
+// Writes to the destination stall, one site's clock is ahead, and a site returns without its follow or a group.
+// A site may run two of Follow. Shards move and groups restart at both sites, and those of the standby lose entries.
 // A seed does not fix the order of concurrent requests.
 // internal/tooling/sim/patch_standby_test.go has the bugs that this must catch.
 func TestStandbySeeds(t *testing.T) {
 	want := []string{
 		"switchovers", "forced promotions", "demotions given up", "kills", "stale terms", "recoveries within a run",
 		"patches", "several points at once", "reloads", "damage", "differences", "final points without a catalog",
+		"stalled writes", "promotions during a stall", "returns without follow", "restarts of the primary",
 	}
 	reached := testsize.Reached{}
 	missing := func(state string) bool { return reached[state] == 0 }
@@ -37,6 +37,9 @@ func TestStandbySeeds(t *testing.T) {
 	for seed := range seeds.Until(func() bool { return !slices.ContainsFunc(want, missing) }) {
 		simulate(t, nil, func(r *rig) {
 			w := &standbyWorld{t: r.t, Rand: rand.New(rand.NewPCG(seed, 3)), seed: seed, mem: r.mem, reached: reached}
+			if seed%2 == 0 {
+				w.locks = folder(r.t.TempDir())
+			}
 			w.run()
 		})
 		if t.Failed() {
@@ -55,11 +58,12 @@ type cutContents struct {
 }
 
 type standbyWorld struct {
-	t    *testing.T
-	seed uint64
-	mem  *memStorage
-	ctx  context.Context // ends at the first verdict
-	stop context.CancelFunc
+	t     *testing.T
+	seed  uint64
+	mem   *memStorage
+	locks folder          // if it is set, the destination is a folder, and this has its lock file
+	ctx   context.Context // ends at the first verdict
+	stop  context.CancelFunc
 
 	mu sync.Mutex
 	*rand.Rand
@@ -72,6 +76,7 @@ type standbyWorld struct {
 	late             []func()
 	kills            map[string]context.CancelFunc // by actor
 	held             *simCluster                   // its follow does not start
+	stallsEnd        time.Time
 	log              []string
 }
 
@@ -142,12 +147,15 @@ func (w *standbyWorld) begin() {
 func (w *standbyWorld) run() {
 	w.begin()
 	w.faulty = true
+	[]*simCluster{w.primary, w.standby}[w.IntN(2)].ahead = 5 * time.Minute
 	var actors sync.WaitGroup
 	defer actors.Wait()
 	defer w.stop()
 	w.demote(w.standby, false)
 	for _, c := range []*simCluster{w.primary, w.standby} {
-		actors.Go(func() { w.keepFollowing(c) })
+		for _, name := range followNames[:1+w.intN(len(followNames))] {
+			actors.Go(func() { w.keepFollowing(name, c) })
+		}
 	}
 	actors.Go(func() {
 		for wake.Sleep(w.ctx, time.Duration(1+w.intN(400))*time.Millisecond) {
@@ -155,9 +163,13 @@ func (w *standbyWorld) run() {
 		}
 	})
 	w.await("STUCK", "the first point", func() bool { return w.standby.states().Whole() })
-	for range 4 {
+	events := []func(){
+		w.switchOver, w.switchOver, w.switchOver, w.giveUpDemotion, w.fallBehind,
+		w.loseThePrimary, w.loseAStalledPrimary, w.loseThePrimaryForAWhile, w.restartThePrimary,
+	}
+	for range 5 {
 		wake.Sleep(w.ctx, time.Duration(w.intN(20))*time.Second)
-		[]func(){w.switchOver, w.switchOver, w.loseThePrimary, w.giveUpDemotion, w.fallBehind}[w.intN(5)]()
+		events[w.intN(len(events))]()
 	}
 	w.damage()
 }
@@ -177,22 +189,22 @@ func (w *standbyWorld) process(name string, c *simCluster, command func(context.
 		}
 		return c.post(ctx, path, in, out)
 	}
-	wrote := func(file string) {
-		if w.diesAfter(c, file) {
-			kill()
-		}
-	}
-	err := command(life, Options{Storage: killable{w.mem, life, wrote}, Post: post, Progress: func(Progress) {}, Warn: say, Note: say})
+	storage := &processStorage{memStorage: w.mem, w: w, c: c, life: life, kill: kill}
+	defer storage.resume()
+	err := command(life, Options{Storage: storage, Post: post, Progress: func(Progress) {}, Warn: say, Note: say})
 	say(fmt.Sprint("ends: ", err))
 	return err
 }
 
-func (w *standbyWorld) keepFollowing(c *simCluster) {
+// followNames has those that a site may run.
+var followNames = []string{"follow", "second follow"}
+
+func (w *standbyWorld) keepFollowing(name string, c *simCluster) {
 	for wake.Sleep(w.ctx, time.Duration(1+w.intN(3000))*time.Millisecond) {
 		held := false
 		w.locked(func() { held = w.held == c })
 		if !held {
-			_ = w.process("follow", c, func(ctx context.Context, o Options) error {
+			_ = w.process(name, c, func(ctx context.Context, o Options) error {
 				return Follow(ctx, o, Schedule{Every: 2 * time.Second, Keep: 2 * time.Minute}, func(Point) {})
 			})
 		}
@@ -275,6 +287,11 @@ func (w *standbyWorld) giveUpDemotion() {
 
 // loseThePrimary promotes by force while the primary runs on.
 func (w *standbyWorld) loseThePrimary() {
+	w.promoteByForce()
+	w.discardOldPrimary("DEPOSED")
+}
+
+func (w *standbyWorld) promoteByForce() {
 	w.locked(func() { w.forced = true })
 	w.insist("promote", w.standby, func(ctx context.Context, o Options) error {
 		p, err := Promote(ctx, o, true)
@@ -284,7 +301,10 @@ func (w *standbyWorld) loseThePrimary() {
 		return err
 	})
 	w.swap("forced promotions")
-	w.await("DEPOSED", "the old primary to close", func() bool {
+}
+
+func (w *standbyWorld) discardOldPrimary(oracle string) {
+	w.await(oracle, "the old primary to close", func() bool {
 		states := w.standby.states()
 		return states.Role() == standby.Deposed && !states.AnyOpen()
 	})
@@ -298,8 +318,10 @@ func (w *standbyWorld) loseThePrimary() {
 func (w *standbyWorld) hold(c *simCluster) {
 	w.locked(func() {
 		w.held = c
-		if c != nil && w.kills["follow at "+c.id] != nil {
-			w.kills["follow at "+c.id]()
+		for _, name := range followNames {
+			if c != nil && w.kills[name+" at "+c.id] != nil {
+				w.kills[name+" at "+c.id]()
+			}
 		}
 	})
 }
@@ -308,68 +330,4 @@ func (w *standbyWorld) fallBehind() {
 	w.hold(w.standby)
 	wake.Sleep(w.ctx, time.Duration(10+w.intN(50))*time.Second)
 	w.hold(nil)
-}
-
-// damage changes the files of the points that the standby has yet to apply. It must say so, and go on after the next full point.
-func (w *standbyWorld) damage() {
-	w.locked(func() { w.faulty = false })
-	w.await("STUCK", "a whole point", func() bool { return w.standby.states().Whole() })
-	w.hold(w.standby)
-	var reached standby.Point
-	w.await("STUCK", "a point to damage", func() (damaged bool) {
-		reached = w.standby.states().Newest()
-		w.mem.mu.Lock()
-		defer w.mem.mu.Unlock()
-		for name, data := range w.mem.files {
-			if number, ok := pointNumber(dataDir, strings.TrimPrefix(name, dataDir)); ok && number > reached.Number && !strings.Contains(name, copyMark) {
-				w.mem.files[name] = bytes.Repeat([]byte("x"), len(data))
-				damaged = true
-			}
-		}
-		return damaged
-	})
-	w.hold(nil)
-	beyond := func() bool { return w.standby.states().Oldest().Number > reached.Number }
-	start := time.Now()
-	w.await("SILENT", "word of the damage", func() bool {
-		if time.Since(start) > 40*time.Second {
-			w.fail("SILENT", "the standby neither goes on nor says why")
-		}
-		said := strings.Contains(w.standby.problem, "was changed")
-		if said {
-			w.reached["damage"]++
-		}
-		return said || beyond()
-	})
-	w.await("STUCK", "a point behind the damage", beyond)
-	w.check()
-}
-
-// check has CheckStandby judge the standby, and again once a key is added, changed or removed there.
-func (w *standbyWorld) check() {
-	w.hold(w.standby)
-	check := func(ctx context.Context, o Options) error {
-		_, err := CheckStandby(ctx, o)
-		return err
-	}
-	err := w.process("check", w.standby, check)
-	if err != nil { // The follower was killed within a point, or the chain has the damage.
-		if !isDamage(err) && !isTransient(err) {
-			w.locked(func() { w.fail("CHECK", "%v", err) })
-		}
-		return
-	}
-	rec := stringRecord(0, []string{"added", "counter1", "counter2"}[w.seed%3], 1)
-	if w.seed%3 == 2 {
-		rec = backup.Record{Key: rec.Key, Deleted: true}
-	}
-	w.locked(func() {
-		c := w.standby
-		cmd, _ := rec.ApplyCommand(c.states().Term())
-		c.send(c.batch(c.config.Map().Of(rec.Key), cmd))
-		w.reached["differences"]++
-	})
-	if err := w.process("check", w.standby, check); err == nil || !strings.Contains(err.Error(), string(rec.Key)) {
-		w.locked(func() { w.fail("CHECK", "%s differs: %v", rec.Key, err) })
-	}
 }

@@ -51,7 +51,8 @@ func (p *pinnedPoint) release() {
 
 // OpenWriter locks a destination. It refuses one with a plain backup or another Writer.
 func OpenWriter(ctx context.Context, o Options) (*Writer, error) {
-	done := sayIfSlow(o.note, fmt.Sprintf("waiting for %s; in S3, the lease of a `backup follow` that was killed lasts %v", o.Storage.path(""), leaseExpiry))
+	// A holder that runs is recognized sooner.
+	done := sayAfter(2*leaseRenewal, o.note, fmt.Sprintf("waiting for %s; the lease of a `backup follow` that was killed or has stalled lasts %v", o.Storage.path(""), leaseExpiry))
 	dest, newest, err := openDestination(ctx, o.Storage, false)
 	done()
 	if err != nil {
@@ -281,8 +282,12 @@ func (w *Writer) warnIfSlow() (done func()) {
 
 // sayIfSlow says a line unless done is called soon. Nothing is said after done returns.
 func sayIfSlow(say func(string), line string) (done func()) {
+	return sayAfter(slowDestination, say, line)
+}
+
+func sayAfter(wait time.Duration, say func(string), line string) (done func()) {
 	said := make(chan struct{})
-	timer := time.AfterFunc(slowDestination, func() {
+	timer := time.AfterFunc(wait, func() {
 		say(line)
 		close(said)
 	})

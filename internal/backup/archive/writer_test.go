@@ -19,7 +19,7 @@ func TestRequestsDoNotGrowWithGroupsOrPoints(t *testing.T) {
 		w := r.open()
 		r.save(w, make([]bool, 10)...)
 		w.Close()
-		if len(r.mem.files) != 2*10+3 || r.mem.requests > 20*10 {
+		if len(r.mem.files) != 2*10+3 || r.mem.requests > 24*10 {
 			r.t.Fatalf("10 points took %d files and %d requests", len(r.mem.files), r.mem.requests)
 		}
 		r.mem.requests = 0

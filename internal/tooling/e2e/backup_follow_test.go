@@ -67,7 +67,7 @@ func TestFollowOutlivesFaults(t *testing.T) {
 	repliesTo(t, n, "SET a 1")
 	follower := runFollower(t, lost.HTTP, dir, "1h")
 	awaitListed(t, n, dir, 1, 1)
-	wantBackup(t, n, 1, "another `backup follow`", "follow", dir)
+	wantBackup(t, other, 1, "another cluster", "follow", dir)
 	wantBackup(t, n, 1, "already holds", "create", dir)
 
 	must(t, lost.Kill())

@@ -22,7 +22,7 @@
  * @typedef {{cluster: {name: string}, config: {num: number}, ctrler: Raft, groups: Group[],
  *   members: Member[], migrations: Move[], problems: string[], warnings: string[], plan: Step[],
  *   last_backup: string, rebalance_paused?: boolean, plan_bytes_left: number, plan_seconds_left?: number,
- *   caches?: Cache[], standby?: {point: string, lag_seconds: number}}} Status
+ *   caches?: Cache[], standby?: {point: string, lag_seconds: number, unconfirmed?: boolean}}} Status
  * @typedef {{db: number, size: number, used: number, volatile: boolean, evicted: number, hits: number,
  *   misses: number, incomplete?: boolean}} Cache
  *

@@ -39,6 +39,8 @@ type history struct {
 	// Only in news, since cluster version 8: the cluster was demoted, or promoted.
 	Closed bool `json:"-"`
 	Opened bool `json:"-"`
+	// Only in news, since cluster version 9: see Config.Confirm.
+	Confirmed bool `json:"-"`
 }
 
 // schedule is the last word of `backup follow`. Its times are in ms.
@@ -46,7 +48,8 @@ type schedule struct {
 	Told    int64 `json:"told"`
 	Overdue int64 `json:"overdue"` // when the next point is late; 0 if none is expected
 
-	Problem string `json:"problem,omitempty"` // of a standby
+	Problem  string `json:"problem,omitempty"`  // of a standby
+	Follower string `json:"follower,omitempty"` // that applies its points
 }
 
 // newsOf returns what a request to release a cut says of backups.
@@ -55,7 +58,11 @@ func (s *Service) newsOf(c backup.Cut) (news history) {
 	if c.Saved {
 		news.LastBackup = min(c.Time, now)
 	}
-	if c.NextWithin != 0 {
+	// A follower that waits must not displace the one that works, nor hide its problem.
+	holder := s.follower()
+	waits := !c.Saved && c.NextWithin > 0 && holder != "" && holder != c.Follower
+	if c.NextWithin != 0 && !waits {
+		news.Points.Follower = fmt.Sprintf("%.64s", c.Follower)
 		news.Points.Told = max(now, s.known().Points.Told+1)
 		news.Points.Problem = fmt.Sprintf("%.1000s", c.Problem)
 		if c.NextWithin > 0 {
@@ -63,6 +70,15 @@ func (s *Service) newsOf(c backup.Cut) (news history) {
 		}
 	}
 	return news
+}
+
+// follower returns the id of the one that applies a standby's points, or "".
+func (s *Service) follower() string {
+	heard := s.known().Points
+	if s.cfg.Wall()-heard.Told >= backup.FollowerLife {
+		return ""
+	}
+	return heard.Follower
 }
 
 // historyFile holds a history.
@@ -86,6 +102,9 @@ func (s *Service) known() history {
 }
 
 func (s *Service) learn(news history) {
+	if news.Confirmed {
+		s.cfg.Confirm()
+	}
 	if news.Closed || news.Opened {
 		s.roleNews.Store(&roleNews{closed: news.Closed, heard: time.Now()})
 	}
@@ -227,6 +246,7 @@ func (s *Service) Describe(out chan<- *prometheus.Desc) {
 func (s *Service) Collect(out chan<- prometheus.Metric) {
 	closed, point := s.standbyPoint()
 	if closed {
+		point = max(point, 0) // An unconfirmed primary has none.
 		out <- prometheus.MustNewConstMetric(standbyPointDesc, prometheus.GaugeValue, float64(point)/1000)
 	}
 	if at := max(s.known().LastBackup, point); at > 0 { // A standby's point is a backup too, so that no alert misses one there.

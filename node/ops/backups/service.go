@@ -63,6 +63,7 @@ type Config struct {
 	Wrote  func(kv.Command) // is told of each write of a restore, which an import must not undo
 
 	Cluster   func() string // its id
+	Confirm   func()        // is called before shards that have a standby open, or get one
 	SpareDisk func() int64  // the bytes that may be used before the disk is short
 
 	HistoryFile string

@@ -31,6 +31,7 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 	site.Version = s.cfg.Net.Version()
 	site.Nodes = s.httpAddresses()
 	site.Families = s.cfg.Peers.Config().Families
+	site.Follower = s.follower()
 	site.Followed = s.known().Points.Overdue > s.cfg.Wall()
 	return site, err
 }
@@ -91,6 +92,9 @@ func (s *Service) changeRoles(ctx context.Context, req backup.RoleRequest) error
 	}
 	if len(req.Next) != len(shards) || len(req.Terms) != len(shards) {
 		return api.Invalid("want a term and a state for each of %d shards", len(shards))
+	}
+	if slices.ContainsFunc(req.Next, standby.State.OpenWithStandby) {
+		s.announce(ctx, history{Confirmed: true}) // or their leaders would close them again
 	}
 	if _, err := s.inEachShard(ctx, shards, req.Command); err != nil {
 		return err

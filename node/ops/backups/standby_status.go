@@ -47,6 +47,10 @@ func (s *Service) Standby() *standby.Status {
 	if !closed {
 		return nil
 	}
+	if point == standby.UnconfirmedTime {
+		return &standby.Status{Unconfirmed: true, Problem: "the whole cluster was down, and its standby may have been promoted, so it stays closed: " +
+			"start `shardkv backup follow` or read its log, or if you know that the standby was not promoted, run `shardkv standby open`"}
+	}
 	heard, now := s.known().Points, s.cfg.Wall()
 	status := &standby.Status{Problem: heard.Problem}
 	if now > heard.Overdue {

@@ -23,6 +23,7 @@ type Host struct {
 	MaxGroups int    // cluster.max_groups
 	Sentinel  string // advertise.sentinel
 	Machine   string // since cluster version 9
+	Confirmed bool   // its cluster has a standby, and may serve; since cluster version 9
 }
 
 // Append appends the encoding that Read reads.
@@ -63,14 +64,18 @@ func (h *Host) ReadV4(r *wire.Reader) {
 
 // AppendV5 appends the fields from version 5 on, up to the last that is set. They follow those of version 4, and end a report.
 func (h Host) AppendV5(b []byte) []byte {
-	if h.MaxGroups != 0 || h.Sentinel != "" || h.Machine != "" {
+	hasV9 := h.Machine != "" || h.Confirmed
+	if h.MaxGroups != 0 || h.Sentinel != "" || hasV9 {
 		b = wire.AppendUvarints(b, uint64(h.MaxGroups))
 	}
-	if h.Sentinel != "" || h.Machine != "" {
+	if h.Sentinel != "" || hasV9 {
 		b = wire.AppendString(b, h.Sentinel)
 	}
-	if h.Machine != "" {
+	if hasV9 {
 		b = wire.AppendString(b, h.Machine)
+	}
+	if h.Confirmed {
+		b = wire.AppendBool(b, true)
 	}
 	return b
 }
@@ -86,6 +91,10 @@ func (h *Host) ReadV5(r *wire.Reader) {
 	if r.Len() > 0 {
 		h.Machine = r.String()
 		lastIsSet = h.Machine != ""
+	}
+	if r.Len() > 0 {
+		h.Confirmed = r.Bool()
+		lastIsSet = h.Confirmed
 	}
 	if !lastIsSet {
 		r.Fail("the last field of a host is empty")
