@@ -6,6 +6,8 @@ func TestPatchPipelineOrder(t *testing.T) {
 	const disorder = "in strict order"
 	killPatchesIn(t, "shardkv/node", "TestPipelinesKeepTheirOrder", []patch{
 		{"writes of several shards share a round", "internal/kv/round.go", "	if ordered {", "	if false {", disorder},
+		// The way of ordered reads would still send such a round group by group.
+		{also, "node/router/pipeline.go", "p.round.Scattered():", "p.round.Scattered() && !p.cmds[p.from].IsWrite():", ""},
 		{"reads of several groups are not checked", "node/router/ordered_reads.go", "if p.opt.ReadOnly && p.c.r.cfg.MaxStaleness > 0 {", "if true {", disorder},
 	})
 }
