@@ -155,11 +155,16 @@ func TestPullsAndDrops(t *testing.T) {
 				t.Errorf("chunks %+v, %v", chunks, err)
 			}
 		}
+		var refused *machine.RefusedError
+		c.set(leading("c", 1), &machine.RefusedError{Outcome: migrate.Early})
+		if _, _, err := a.Chunks(t.Context(), 1, 3, places, 0); !errors.As(err, &refused) || refused.Outcome != migrate.Early {
+			t.Errorf("a leader that lacks the config: %v", err)
+		}
+		c.set(leading("c", 1), nil)
 		if b.mu.Lock(); b.calls != 0 {
-			t.Errorf("a replica that does not lead was asked %d times before the leader", b.calls)
+			t.Errorf("a replica that does not lead was asked %d times, although the leader answers", b.calls)
 		}
 		b.mu.Unlock()
-		var refused *machine.RefusedError
 		if _, _, err := a.Chunks(t.Context(), 1, 2, places, 0); !errors.As(err, &refused) || refused.Outcome != migrate.WrongEpoch {
 			t.Errorf("another epoch of the group: %v", err)
 		}

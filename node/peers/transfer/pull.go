@@ -62,11 +62,17 @@ func (x *Service) Chunks(ctx context.Context, gid shard.GID, epoch uint64, list 
 		if errors.Is(err, transport.ErrNotSent) {
 			x.Calls.Directory.Stale(gid) // The relay may reach it, and would keep it in the table.
 		}
-		if ctx.Err() != nil {
+		// Nobody is further than the leader, and a follower that is half alive could hold the call for long.
+		if ctx.Err() != nil || node == t.Leaders[gid] && early(err) {
 			break
 		}
 	}
 	return nil, nil, errors.Join(errs...)
+}
+
+func early(err error) bool {
+	refused, ok := errors.AsType[*machine.RefusedError](err)
+	return ok && refused.Outcome == migrate.Early
 }
 
 func (x *Service) chunksFrom(ctx context.Context, node string, want rpc.PullRequest) ([]byte, []machine.Chunk, error) {
