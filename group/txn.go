@@ -142,10 +142,15 @@ func (g *Group) awaitTurn(ctx context.Context, q *txn.Query) {
 }
 
 // awaitPatterns waits a while for what is in the way of a hold. The writers that the last hold has
-// kept waiting go next, or a series of walks would starve them.
+// kept waiting go next, or a series of walks would starve them. Behind a long transaction it returns
+// at once: its sender may have reserved txn.Turn, and the next walks must learn of that transaction too.
 func (g *Group) awaitPatterns(ctx context.Context, q *txn.Query) {
-	free := g.awaitUnlocked(ctx, func(*txn.Table) bool { return g.published.Load().View.InTheWay(q) != nil })
-	if !free || !q.Drain || g.reserved.Empty() {
+	var verdict txn.Verdict
+	g.awaitUnlocked(ctx, func(*txn.Table) bool {
+		verdict = g.published.Load().View.RefusePatterns(q, g.clock.Stamp(g.replica.Term())).Verdict
+		return verdict == txn.Busy
+	})
+	if verdict != txn.OK || !q.Drain || g.reserved.Empty() {
 		return
 	}
 	queueing, cancel := context.WithTimeout(ctx, lockTimeout)

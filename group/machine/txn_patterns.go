@@ -8,9 +8,17 @@ import (
 	"shardkv/internal/version"
 )
 
-// InTheWay returns a record for which the hold that a txn.AwaitPatterns announces must wait, or nil.
-func (v *View) InTheWay(q *txn.Query) *txn.Record {
-	return v.txns.InTheWay(q.Ops, q.Owner, func(s shard.ID) bool { return v.Accepts(s) == OK })
+// RefusePatterns says why the hold that a txn.AwaitPatterns announces must wait. Its verdict is OK if it need not.
+// A transaction with several parts counts as long at once, or a walk with a short timeout would never learn of it.
+func (v *View) RefusePatterns(q *txn.Query, now int64) txn.Answer {
+	holder := v.txns.InTheWay(q.Ops, q.Owner, func(s shard.ID) bool { return v.Accepts(s) == OK })
+	switch {
+	case holder == nil:
+		return txn.Answer{}
+	case holder.Link != txn.PatternHold && holder.Part > 1:
+		return txn.Answer{Verdict: txn.Behind, Records: v.txns.Records(holder.ID)}
+	}
+	return v.refuse(q, holder, now)
 }
 
 // answerPatterns answers a query on patterns with the clocks, unless a hold is gone or would be refused.
@@ -30,8 +38,8 @@ func (v *View) answerPatterns(q *txn.Query, clocks txn.Answer) txn.Answer {
 	if q.Kind == txn.ConfirmPatterns {
 		return clocks
 	}
-	if holder := v.InTheWay(q); holder != nil {
-		return v.refuse(q, holder, clocks.Now)
+	if refusal := v.RefusePatterns(q, clocks.Now); refusal.Verdict != txn.OK {
+		return refusal
 	}
 	return clocks
 }

@@ -83,11 +83,11 @@ func (t *Table) HasPatterns(s shard.ID, wanted []Op, owner Owner) bool {
 	return !slices.ContainsFunc(wanted, func(op Op) bool { return !held[op.Key] })
 }
 
-// InTheWay returns a part that keeps an attempt from holding some patterns in the served shards, or nil.
+// InTheWay returns the last part that keeps an attempt from holding some patterns in the served shards, or nil.
 // Another hold would show its walks keys that have expired, and a large transaction must be able to
 // add its other parts.
 func (t *Table) InTheWay(wanted []Op, owner Owner, served func(shard.ID) bool) *Record {
-	for _, rec := range t.All() {
+	for _, rec := range slices.Backward(t.All()) {
 		if rec.Part == 0 || rec.Owner == owner || !served(rec.Shard) {
 			continue
 		}

@@ -213,7 +213,7 @@ func (p *process) NewID() (txn.ID, error) {
 
 // awaitPatterns waits a while for what is in the way of a hold.
 func (p *process) awaitPatterns(g *group, q *txn.Query) {
-	for end := p.w.now + 250; q.Kind == txn.AwaitPatterns && p.w.now < end && g.leader.Publish().InTheWay(q) != nil; {
+	for end := p.w.now + 250; q.Kind == txn.AwaitPatterns && p.w.now < end && g.leader.Publish().RefusePatterns(q, g.leader.Publish().Clock()).Verdict == txn.Busy; {
 		p.pause()
 	}
 }
