@@ -68,7 +68,7 @@ func (a *Account) Grow(n int64, wait bool) bool {
 	if !ok {
 		reading := a.reading.Swap(false) // this wait is not the client's fault
 		ok = a.buffers.Grow(a.ctx, n) == nil
-		if ok && hasGivenUp(a.conn.output.raw) {
+		if ok && hasGivenUp(a.conn.output.raw, input{}) {
 			a.conn.Abort()
 			ok = false
 		}

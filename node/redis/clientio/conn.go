@@ -46,7 +46,7 @@ func (p *Pool) NewConn(n net.Conn, ended func()) *Conn {
 	c.reader.Init(n)
 	c.reader.CountIn(&c.Account)
 	c.Writer = resp.NewWriter(&c.output)
-	if time.Since(c.Established) > hangUpAfter && hasGivenUp(c.output.raw) {
+	if time.Since(c.Established) > hangUpAfter && hasGivenUp(c.output.raw, input{}) {
 		c.Abort()
 	}
 	return c

@@ -7,6 +7,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const (
+	// closingBytes is the most that the closing alert of TLS and the close itself add to a socket's input.
+	closingBytes = 32
+	// jiffy is the coarsest step of the kernel's times.
+	jiffy = 10 * time.Millisecond
+)
+
 // tcpInfo returns the zero value if the kernel tells nothing.
 func tcpInfo(raw syscall.RawConn) (info unix.TCPInfo) {
 	raw.Control(func(fd uintptr) {
@@ -19,16 +26,29 @@ func tcpInfo(raw syscall.RawConn) (info unix.TCPInfo) {
 
 // ageOf returns how long a socket, on which nothing has been sent yet, has waited to be accepted.
 func ageOf(raw syscall.RawConn) time.Duration {
-	return time.Duration(tcpInfo(raw).Last_data_sent) * time.Millisecond
+	return milliseconds(tcpInfo(raw).Last_data_sent)
 }
 
 // waitBeforeClose returns how long a client that has closed had waited for a reply, or 0 if that is unknown.
 // Its close is its last packet, unless it has acknowledged a reply or a keepalive probe since.
-func waitBeforeClose(raw syscall.RawConn) time.Duration {
+// With TLS, an alert precedes the close. If no more than that has followed some earlier input, the wait began there.
+func waitBeforeClose(raw syscall.RawConn, earlier input) time.Duration {
 	info := tcpInfo(raw)
-	probed := time.Duration(info.Last_data_recv)*time.Millisecond >= KeepAliveIdle
-	if info.State != unix.BPF_TCP_CLOSE_WAIT || probed || info.Last_data_sent < info.Last_data_recv || info.Last_ack_recv > info.Last_data_recv {
+	sinceInput := milliseconds(info.Last_data_recv)
+	sinceClose := milliseconds(info.Last_ack_recv)
+	if earlier.bytes > 0 && info.Bytes_received-earlier.bytes <= closingBytes {
+		sinceInput = time.Since(earlier.at)
+	}
+	replied := milliseconds(info.Last_data_sent)+jiffy < sinceInput
+	if info.State != unix.BPF_TCP_CLOSE_WAIT || sinceInput >= KeepAliveIdle || replied {
 		return 0
 	}
-	return time.Duration(info.Last_data_recv-info.Last_ack_recv) * time.Millisecond
+	return max(sinceInput-sinceClose, 0)
 }
+
+func inputOf(raw syscall.RawConn) input {
+	info := tcpInfo(raw)
+	return input{bytes: info.Bytes_received, at: time.Now().Add(-milliseconds(info.Last_data_recv))}
+}
+
+func milliseconds(n uint32) time.Duration { return time.Duration(n) * time.Millisecond }

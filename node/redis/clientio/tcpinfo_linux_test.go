@@ -15,14 +15,33 @@ func TestLateLookTellsAHangUpFromAHalfClose(t *testing.T) {
 		<-time.After(wait)
 		client.(*net.TCPConn).CloseWrite()
 		<-time.After(2 * hangUpAfter)
-		if _, err := c.Next(nil); err != nil || hasGivenUp(c.output.raw) != hangUp {
-			t.Errorf("after %v: %v; given up: %v", wait, err, hasGivenUp(c.output.raw))
+		if _, err := c.Next(nil); err != nil || hasGivenUp(c.output.raw, input{}) != hangUp {
+			t.Errorf("after %v: %v; given up: %v", wait, err, hasGivenUp(c.output.raw, input{}))
 		}
 		c.Writer.Bulk([]byte("reply"))
 		c.Flush()
 		client.Read(make([]byte, 100))
-		if hasGivenUp(c.output.raw) {
+		if hasGivenUp(c.output.raw, input{}) {
 			t.Error("the acknowledgement of a reply passes for a late close")
+		}
+	}
+}
+
+// If this fails, each client with TLS that gives up under overload holds back the node's writes.
+func TestClosingAlertIsNoInput(t *testing.T) {
+	for last, hangUp := range map[int]bool{closingBytes - 1: true, 2 * closingBytes: false} {
+		client, c := connect(t, newTestPool(), 0)
+		io.WriteString(client, "PING\r\n")
+		if _, err := c.Next(nil); err != nil {
+			t.Fatal(err)
+		}
+		before := inputOf(c.output.raw)
+		<-time.After(2 * hangUpAfter)
+		client.Write(make([]byte, last))
+		client.(*net.TCPConn).CloseWrite()
+		<-time.After(resetPoll)
+		if hasGivenUp(c.output.raw, before) != hangUp {
+			t.Errorf("with %d bytes before the close, given up: %v", last, !hangUp)
 		}
 	}
 }

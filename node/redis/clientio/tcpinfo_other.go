@@ -11,4 +11,6 @@ import (
 func ageOf(syscall.RawConn) time.Duration { return 0 }
 
 // waitBeforeClose does not know how long a client has waited.
-func waitBeforeClose(syscall.RawConn) time.Duration { return 0 }
+func waitBeforeClose(syscall.RawConn, input) time.Duration { return 0 }
+
+func inputOf(syscall.RawConn) input { return input{} }

@@ -102,7 +102,11 @@ func (c *Conn) WatchHangUp(o Observer, costly bool) Watcher {
 func (c *Conn) awaitHangUp(o Observer) {
 	watched := &c.pool.watched
 	unsent := c.Writer.Sent() > c.counted.Load()
-	socket := watched.add(&watchedSocket{raw: c.output.raw, observer: o, ended: c.watch.ended, unsent: unsent})
+	socket := &watchedSocket{raw: c.output.raw, observer: o, ended: c.watch.ended, unsent: unsent}
+	if c.output.secure != nil && socket.raw != nil {
+		socket.before = inputOf(socket.raw)
+	}
+	watched.add(socket)
 	defer watched.remove(socket)
 	silence, err := c.readAhead()
 	c.watch.waiting = errors.Is(err, os.ErrDeadlineExceeded)
@@ -113,7 +117,7 @@ func (c *Conn) awaitHangUp(o Observer) {
 	}
 	if err != nil {
 		c.watch.ended = true
-		silence = silence || hasGivenUp(c.output.raw)
+		silence = silence || hasGivenUp(socket.raw, socket.before)
 		watched.report(socket)
 	}
 	if (silence || c.watch.costly) && c.hasClosed(silence && !unsent, err) {
@@ -123,9 +127,9 @@ func (c *Conn) awaitHangUp(o Observer) {
 }
 
 // hasGivenUp says whether the client has waited for a reply, and then closed. A busy node may look only
-// after that, when the close lies right behind the command.
-func hasGivenUp(raw syscall.RawConn) bool {
-	return raw != nil && waitBeforeClose(raw) > hangUpAfter+resetPoll
+// after that, when the close lies right behind the command. earlier is optional; see waitBeforeClose.
+func hasGivenUp(raw syscall.RawConn, earlier input) bool {
+	return raw != nil && waitBeforeClose(raw, earlier) > hangUpAfter+resetPoll
 }
 
 // readAhead is resp.Reader.ReadAhead, and says whether a silence came before its end.

@@ -66,7 +66,8 @@ func TestCommandsLearnOfEarlierCloses(t *testing.T) {
 	client, old := connect(t, p, 0)
 	_, next := connect(t, p, 0)
 	o := &observer{inputEnded: make(chan struct{})}
-	socket := p.watched.add(&watchedSocket{raw: old.output.raw, observer: o}) // as if its goroutine got no processor
+	socket := &watchedSocket{raw: old.output.raw, observer: o}
+	p.watched.add(socket) // as if its goroutine got no processor
 	defer p.watched.remove(socket)
 	client.Close()
 	if _, err := old.Next(nil); err == nil { // It returns once the close has arrived.

@@ -38,14 +38,21 @@ type watchedSocket struct {
 	id     int32
 	raw    syscall.RawConn // nil for a connection without a descriptor
 	poller closePoller
-	ended  bool // an earlier watch has seen the end of its input
-	unsent bool // earlier replies are still to be sent
+	ended  bool  // an earlier watch has seen the end of its input
+	unsent bool  // earlier replies are still to be sent
+	before input // of a TLS connection, when the watch began
 
 	mu       sync.Mutex // is held while the Observer is called
 	observer Observer   // nil once it has been told, or the watch is over
 }
 
-func (w *watchedSockets) add(s *watchedSocket) *watchedSocket {
+// input is how much a socket has received, and when the last of that arrived.
+type input struct {
+	bytes uint64
+	at    time.Time
+}
+
+func (w *watchedSockets) add(s *watchedSocket) {
 	w.mu.Lock()
 	if len(w.byID) == 0 {
 		w.byID = map[int32]*watchedSocket{}
@@ -60,7 +67,6 @@ func (w *watchedSockets) add(s *watchedSocket) *watchedSocket {
 	if s.raw != nil {
 		s.poller.add(s.raw, s.id)
 	}
-	return s
 }
 
 func (w *watchedSockets) remove(s *watchedSocket) {
@@ -96,7 +102,7 @@ func (w *watchedSockets) report(s *watchedSocket) {
 	}
 	w.closing++
 	w.mu.Unlock()
-	s.observer.InputEnded(!s.unsent && hasGivenUp(s.raw))
+	s.observer.InputEnded(!s.unsent && hasGivenUp(s.raw, s.before))
 	s.observer = nil
 }
 

@@ -92,8 +92,8 @@ func (c *Conn) keyWaits(key kv.Key) bool {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	return c.waitsFor(maps.Keys(set.unlisted), always) ||
-		c.waitsFor(slices.Values(set.byKey[key]), always) ||
-		c.waitsFor(slices.Values(set.byShard[s]), reaches)
+		c.waitsFor(maps.Keys(set.byKey[key]), always) ||
+		c.waitsFor(maps.Keys(set.byShard[s]), reaches)
 }
 
 // flushWaits says whether an abandoned write may yet reach a shard. Another flush may land behind

@@ -25,9 +25,9 @@ type Set struct {
 	waiting map[*Conn]bool // are notified at any change
 
 	// Each abandoned write is in one of these.
-	unlisted map[*write]bool       // requests whose keys are not known, which hold back all writes
-	byKey    map[kv.Key][]*write   // the other requests
-	byShard  map[shard.ID][]*write // writes in doubt
+	unlisted map[*write]bool // requests whose keys are not known, which hold back all writes
+	byKey    index[kv.Key]   // the other requests
+	byShard  index[shard.ID] // writes in doubt
 }
 
 // New returns a Set that works until d is closed.
@@ -50,7 +50,7 @@ func (s *Set) list(w *write, keys map[kv.Key]bool) {
 	defer s.mu.Unlock()
 	w.keys = keys
 	delete(s.unlisted, w)
-	addTo(s.byKey, maps.Keys(keys), w)
+	s.byKey.add(maps.Keys(keys), w)
 	s.notifyAll()
 }
 
@@ -67,11 +67,11 @@ func (s *Set) endRequest(c *Conn, request *write) {
 			w.number = request.number
 			w.keys = request.keys
 			s.add(w)
-			addTo(s.byShard, slices.Values(w.shards), w)
+			s.byShard.add(slices.Values(w.shards), w)
 		}
 	}
 	c.request = nil
-	removeFrom(s.byKey, maps.Keys(request.keys), request)
+	s.byKey.remove(maps.Keys(request.keys), request)
 	s.remove(request)
 }
 
@@ -81,7 +81,7 @@ func (s *Set) noteFenced(w *write) {
 	close(w.fenced)
 	wake.Poke(w.owner.notify)
 	if w.number > 0 {
-		removeFrom(s.byShard, slices.Values(w.shards), w)
+		s.byShard.remove(slices.Values(w.shards), w)
 		s.remove(w)
 	}
 }
@@ -92,8 +92,8 @@ func (s *Set) add(w *write) {
 		s.all = map[*write]bool{}
 		s.waiting = map[*Conn]bool{}
 		s.unlisted = map[*write]bool{}
-		s.byKey = map[kv.Key][]*write{}
-		s.byShard = map[shard.ID][]*write{}
+		s.byKey = index[kv.Key]{}
+		s.byShard = index[shard.ID]{}
 	}
 	if w.number == 0 {
 		s.numbers++
@@ -120,17 +120,23 @@ func (s *Set) notifyAll() {
 	clear(s.waiting)
 }
 
-func addTo[K comparable](index map[K][]*write, entries iter.Seq[K], w *write) {
+// index has the writes of each key or shard. Those are sets, since thousands of writes may end at once.
+type index[K comparable] map[K]map[*write]bool
+
+func (x index[K]) add(entries iter.Seq[K], w *write) {
 	for entry := range entries {
-		index[entry] = append(index[entry], w)
+		if x[entry] == nil {
+			x[entry] = map[*write]bool{}
+		}
+		x[entry][w] = true
 	}
 }
 
-func removeFrom[K comparable](index map[K][]*write, entries iter.Seq[K], w *write) {
+func (x index[K]) remove(entries iter.Seq[K], w *write) {
 	for entry := range entries {
-		index[entry] = slices.DeleteFunc(index[entry], func(other *write) bool { return other == w })
-		if len(index[entry]) == 0 {
-			delete(index, entry)
+		delete(x[entry], w)
+		if len(x[entry]) == 0 {
+			delete(x, entry)
 		}
 	}
 }
