@@ -33,6 +33,7 @@ type queuedWork struct {
 	across    bool          // its keys are in five groups, and not in one
 	gateway   bool          // its clients use a node without replicas
 	moves     bool          // its shards move to another group under the load
+	tls       bool          // each new connection has a handshake
 	fourHosts bool          // they share the groups, and the clients use them all
 	timeout   time.Duration // after which its clients hang up and connect again, or 0
 	size      int           // its keys or KiB, at least
@@ -72,9 +73,12 @@ func queuedWorks() (works []queuedWork) {
 			works = append(works, kind.variant("gateway", kind.name == "MSET", true))
 		}
 	}
-	moving := kinds[1].variant("move", false, false)
+	// Its keys span groups from the start. Otherwise the move itself would double the cost of each request.
+	moving := kinds[1].variant("move", true, false)
 	moving.moves = true
-	works = append(works, moving)
+	secure := kinds[2].variant("TLS", false, false)
+	secure.tls = true
+	works = append(works, moving, secure)
 
 	// These wait in the queue of their key, and not at a gate.
 	const count = "for i = 1, ARGV[1] * 1000 do end return redis.call('INCR', KEYS[1])"
@@ -216,7 +220,7 @@ func (w queuedWork) measure(t testing.TB, queued time.Duration) (r queuedWorkRes
 	watching.Go(func() { r.bystander = other.watch(4 * queued) })
 	r.onset = load.watch(queued)
 	if w.moves {
-		watching.Go(func() { moveShards(t, nodes[0], loaded, 2) })
+		watching.Go(func() { moveShards(t, nodes[0], loaded, 5) })
 	}
 	r.busy = load.watch(3 * queued)
 	watching.Wait()
@@ -250,7 +254,7 @@ func moveShards(t testing.TB, n *harness.Node, tags []string, to int) {
 // startSixGroups returns the nodes for clients, and hash tags of the shards of each group.
 func (w queuedWork) startSixGroups(t testing.TB) ([]*harness.Node, map[int][]string) {
 	const shards = queuedShards
-	settings := harness.Settings{Name: "queued", Shards: shards, CtrlerReplicas: 1, GroupReplicas: 1}
+	settings := harness.Settings{Name: "queued", Shards: shards, CtrlerReplicas: 1, GroupReplicas: 1, TLS: w.tls}
 	specs := []harness.Spec{{Name: "a", Ctrler: true, Groups: []int{1, 2, 3, 4, 5, 6}}}
 	if w.longValues() {
 		specs[0].Env = []string{"GOMAXPROCS=1"} // so that its seconds of work fit maxQueuedBytes
