@@ -84,6 +84,17 @@ func (l *List[T]) firstYoung() *list.Element {
 	return l.entries.Back()
 }
 
+// PassOver says whether an item should be refused, since younger ones go first and its client may be about to hang up.
+// A refusal costs far less than a new connection with TLS. It uses up a pass, so a stray hang-up causes few.
+func (l *List[T]) PassOver(p Place) bool {
+	waited := time.Since(p.element.Value.(*entry[T]).since)
+	if !l.mayPass() || waited <= l.patience/2 || waited > 2*l.patience {
+		return false
+	}
+	l.passes--
+	return true
+}
+
 // Remove takes an item out, and says whether it was still there.
 func (l *List[T]) Remove(p Place) bool {
 	if p.element == l.young {

@@ -30,13 +30,16 @@ func TestPatchOverload(t *testing.T) {
 		"large_writes":             {{"large writes wait no longer than others", ticket, "kind != LargeWrite && waited >= c.timeout", "waited >= c.timeout", "REFUSED"}},
 		"forwarded":                {{"a forwarded script waits like others", ticket, "ctx.Err() != nil, kind == Forwarded", "ctx.Err() != nil", "REFUSED|WAIT"}},
 		"huge_requests":            {{"all sizes share a queue", gate, "min(bits.Len64(uint64(weight/2))/2, largeSize-1)", "bits.Len(0)", "WAIT"}},
-		"hang_ups":                 {{"the oldest always goes first", waitlist, "next = l.firstYoung()", "", "RATE"}},
+		"hang_ups": {
+			{"the oldest always goes first", waitlist, "next = l.firstYoung()", "", "RATE"},
+			{"nobody is refused before a hang-up", ticket, " && s.gate.passesOver(s.waiter)", " && false", "REFUSED"},
+		},
 		"hang_ups_behind_the_gate": {
 			{"a hang-up behind the gate is ignored", ticket, "hungUp && s.waiter != nil", "hungUp && s.waiter != nil && i >= t.entered", "RATE"},
 			{"a late reply does not shorten the wait", waitlist, "p.element.Value.(*entry[T]).waited\n", "time.Since(p.element.Value.(*entry[T]).since)\n", "RATE"},
 		},
 		"long_pipelines": {{"begun work queues anew", waitlist, "l.young = place.element", "l.entries.MoveToBack(place.element)", "RATE"}},
-		"stray_hang_up":  {{"one hang-up changes the order for long", waitlist, "l.passes--", "", "REFUSED|WAIT"}},
+		"stray_hang_up":  {{"one hang-up changes the order for long", waitlist, "l.passes--\n\t\tnext", "next", "REFUSED|WAIT"}},
 	} {
 		killPatchesIn(t, "shardkv/"+pkg, "TestScenarios/"+scenario, patches)
 	}

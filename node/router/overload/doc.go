@@ -9,8 +9,8 @@
 //
 //   - Package limit chooses how much may pass, by how long the work that has passed is kept waiting.
 //   - Each size of request has a queue of its own, so a flood of heavy ones does not shut out the light ones.
-//   - A queue serves the oldest first, unless clients hang up (package waitlist). If they do so
-//     behind the gate, the limit is also cut.
+//   - A queue serves the oldest first, unless clients hang up (package waitlist). Those that it then
+//     passes over are refused early. If clients hang up behind the gate, the limit is also cut.
 //   - A request that has waited for most of a timeout passes if the group is only slow or silent.
 //     If the group is overloaded, the request is refused after a whole timeout.
 //

@@ -140,6 +140,12 @@ func (g *gate) noteHangUp(w *waiter) {
 	w.size.waiters.NoteHangUp(w.place)
 }
 
+func (g *gate) passesOver(w *waiter) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return w.size.waiters.PassOver(w.place)
+}
+
 func (g *gate) admitWaiters() {
 	for s := g.nextSize(); s != nil && g.hasRoom(s); s = g.nextSize() {
 		w := s.waiters.Pop()

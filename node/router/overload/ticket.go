@@ -103,6 +103,8 @@ func (c *Controller) await(ctx context.Context, s *share, kind Kind, began time.
 		switch {
 		case ctx.Err() != nil, kind == Forwarded:
 			return s.gate.withdraw(s.waiter, false)
+		case kind == Ordinary && s.gate.overloaded() && s.gate.passesOver(s.waiter):
+			return s.gate.withdraw(s.waiter, false)
 		case kind == Ordinary && waited > c.timeout/2 && !s.gate.overloaded():
 			// The limit grows only as answers arrive, which for a slow group takes longer than a request can wait.
 			return s.gate.withdraw(s.waiter, true)
