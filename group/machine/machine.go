@@ -48,7 +48,7 @@ type Machine struct {
 	cacheWrites writeTimes
 	feeds       feeds
 
-	hasStandby bool // see View.OpenWithStandby; it is set with held
+	registered registeredShards // it is set with held
 
 	txns    txn.Table // the rows 't' in memory
 	watched []bool    // by shard: it may have rows 'w'
@@ -101,18 +101,17 @@ func (m *Machine) Publish() *View {
 	}
 	if m.held == nil {
 		m.held = make([]held, len(m.state.Shards))
-		m.hasStandby = false
+		m.registered = m.findRegistered()
 		for i, h := range m.state.Shards {
 			role := m.role(shard.ID(i))
 			m.held[i] = held{h.Status, h.Peer, h.Num, h.Birth, m.generations(shard.ID(i)), m.watched[i], role.Closed(), role.Term != 0, role.PointTime()}
-			m.hasStandby = m.hasStandby || m.openWithStandby(shard.ID(i))
 		}
 	}
 	m.view = &View{
 		gid: m.state.GID, epoch: m.state.Epoch, config: m.state.Config, repair: m.state.Repair, barrier: m.barrier,
 		version: m.version, clock: m.clock, offset: m.offset, shards: m.held, journals: m.journals(),
 		txns: m.txns.Snapshot(), history: m.history, upkeep: m.readUpkeep, due: m.next,
-		caches: m.sumCaches(), feeds: m.publishFeeds(), used: m.readUsed, hasStandby: m.hasStandby,
+		caches: m.sumCaches(), feeds: m.publishFeeds(), used: m.readUsed, registered: m.registered,
 	}
 	return m.view
 }

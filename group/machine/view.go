@@ -48,7 +48,7 @@ type View struct {
 	feeds    *FeedView
 	used     useFunc
 
-	hasStandby bool
+	registered registeredShards
 }
 
 // GID returns the group.

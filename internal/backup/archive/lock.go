@@ -131,7 +131,7 @@ func (f folder) flock(how int) (unlock func(), ok bool) {
 // acquire locks the file that has the lock's name now. That changes when a follower ends.
 func (l *fileLock) acquire() error {
 	for !l.held() {
-		file, err := os.OpenFile(l.folder.path(lockName), os.O_CREATE|os.O_RDWR, 0o640)
+		file, err := os.OpenFile(l.folder.path(lockName), os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o640)
 		if errors.Is(err, os.ErrNotExist) {
 			return disappearedError(string(l.folder))
 		}

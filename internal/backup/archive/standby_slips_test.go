@@ -174,7 +174,7 @@ func TestPromotionByRootKeepsTheOwnerOfAFolder(t *testing.T) {
 		s.east.Storage = folder(dir)
 		s.west.Storage = folder(dir)
 		s.forced = true
-		s.savePoints(s.east, 1)
+		s.startFollow(s.east)() // Unlike a bare Writer, it lets the promotion begin the first term.
 		must(s.t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { return os.Chown(path, service, service) }))
 		_, err := Promote(s.ctx, s.west, true)
 		must(s.t, err)

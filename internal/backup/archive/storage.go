@@ -100,6 +100,11 @@ func (f folder) put(_ context.Context, name string, data []byte) error {
 	if err := durable.MkdirAll(f.path(dir), 0o700); err != nil {
 		return err
 	}
+	if dir+"/" == termsDir { // A promotion may have made it.
+		made, _ := os.Open(f.path(dir)) // keepOwner and Close accept nil.
+		f.keepOwner(made)
+		made.Close()
+	}
 	return durable.WriteFileWith(f.path(name), data, f.keepOwner)
 }
 
@@ -110,8 +115,10 @@ func (f folder) keepOwner(file *os.File) {
 		return
 	}
 	made, err := file.Stat()
-	named, _ := os.Lstat(file.Name())
-	if err != nil || !os.SameFile(made, named) { // The target of a link is not given away.
+	if err != nil {
+		return
+	}
+	if named, _ := os.Lstat(file.Name()); !os.SameFile(made, named) { // The target of a link is not given away.
 		return
 	}
 	if info, err := os.Stat(f.path(manifestName)); err == nil {
