@@ -71,17 +71,17 @@ func (r *Replica) Configure(ctx context.Context, c settings.Change) (settings.Se
 	return r.State().Settings(), err
 }
 
-// EditCaches applies an edit unless another came first, and returns the newest caches. Leader only;
-// errors as for Join.
-func (r *Replica) EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
+// EditList applies a settings.Edit unless another came first. State then has the newest list.
+// Leader only; errors as for Join.
+func (r *Replica) EditList(ctx context.Context, edit placement.Command) error {
 	err := r.barrier(ctx)
 	if err == nil {
-		err = r.State().Check(e) // It must not reach a log below version 6.
+		err = r.State().Check(edit) // It must not reach a log whose version lacks it.
 	}
-	if err == nil && r.State().Caches().Admits(e) {
-		_, err = r.propose(ctx, e)
+	if err == nil && r.State().Admits(edit) {
+		_, err = r.propose(ctx, edit)
 	}
-	return r.State().Caches(), err
+	return err
 }
 
 // EditUsers applies an edit, which may be empty, and returns the newest users. applied is false

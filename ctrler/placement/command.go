@@ -226,7 +226,7 @@ func readBody(r *wire.Reader, tag byte) Command {
 	case settings.TagChange:
 		return settings.ReadChange(r)
 	case settings.TagCacheEdit:
-		return settings.ReadCacheEdit(r)
+		return settings.ReadEdit(r, settings.ReadCaches)
 	case settings.TagUserEdit:
 		return settings.ReadUserEdit(r)
 	case settings.TagAdoptUsers:

@@ -38,9 +38,18 @@ func (s *State) editCaches(tx Tx, e settings.CacheEdit) (*State, *Refusal) {
 		return nil, refuse("%v", err)
 	}
 	next := s.edit()
-	if s.caches.Admits(e) {
+	if e.Replaces(s.caches) {
 		next.caches = e.To
 		tx.Put([]byte{rowCaches}, e.To.Append(nil))
 	}
 	return next, nil
+}
+
+// Admits says whether a command is an edit that would replace its list.
+func (s *State) Admits(c Command) bool {
+	switch e := c.(type) {
+	case settings.CacheEdit:
+		return e.Replaces(s.caches)
+	}
+	return false
 }

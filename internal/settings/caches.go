@@ -8,9 +8,6 @@ import (
 	"shardkv/internal/wire"
 )
 
-// TagCacheEdit is a tag in the ctrler's log, since cluster version 6.
-const TagCacheEdit byte = 28
-
 // MaxCacheSize bounds Cache.Size. It is part of the log's format.
 const MaxCacheSize = 1 << 50
 
@@ -36,6 +33,9 @@ func (c Caches) Find(db uint8) (Cache, bool) {
 	}
 	return Cache{}, false
 }
+
+// Number implements List.
+func (c Caches) Number() uint64 { return c.Num }
 
 // With sets a cache, or removes it if its Size is 0. The result is numbered by the time, in ms,
 // so that a ctrler that has lost edits does not use their numbers again.
@@ -70,26 +70,3 @@ func ReadCaches(r *wire.Reader) Caches {
 	}
 	return c
 }
-
-// CacheEdit is a command of the ctrler's log. The zero value changes nothing.
-type CacheEdit struct {
-	From uint64 // the Num of the caches that it replaces
-	To   Caches
-}
-
-// Admits says whether an edit replaces these caches.
-func (c Caches) Admits(e CacheEdit) bool { return e.From == c.Num && e.To.Num > c.Num }
-
-// Kind names the command for errors.
-func (CacheEdit) Kind() string { return "edit caches" }
-
-// Append appends the command.
-func (e CacheEdit) Append(b []byte) []byte {
-	return e.AppendBody(append(b, commandVersion, TagCacheEdit))
-}
-
-// AppendBody appends what ReadCacheEdit reads.
-func (e CacheEdit) AppendBody(b []byte) []byte { return e.To.Append(wire.AppendUvarints(b, e.From)) }
-
-// ReadCacheEdit reads a CacheEdit behind its tag.
-func ReadCacheEdit(r *wire.Reader) CacheEdit { return CacheEdit{r.Uvarint(), ReadCaches(r)} }

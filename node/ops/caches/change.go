@@ -8,25 +8,20 @@ import (
 	"time"
 
 	"shardkv/internal/adminapi"
-	"shardkv/internal/base/wake"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
-	"shardkv/internal/shard"
 	"shardkv/node/api"
 )
 
-const (
-	retryPause = 20 * time.Millisecond
-	// diskFactor is about how many times its size a cache takes on disk, until compactions catch up.
-	diskFactor = 3
-)
+// diskFactor is about how many times its size a cache takes on disk, until compactions catch up.
+const diskFactor = 3
 
 // Change sets a cache, or unsets it if its Size is 0. It returns once every shard has logged that.
 // Without force it makes no cache of a database that has keys, and lets no cache evict keys that it has kept so far.
 func (s *Service) Change(ctx context.Context, to settings.Cache, force bool) (warnings []string, err error) {
 	db := kv.DBNumber(to.DB)
 	return s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
-		switch old, isCache := s.learn(before).Find(to.DB); {
+		switch old, isCache := before.Find(to.DB); {
 		case force || to.Size == 0:
 		case !isCache:
 			return to, s.requireEmpty(ctx, to.DB, api.Refused("database %d has keys, which a cache may evict: choose an empty database, or add --force", db))
@@ -45,7 +40,7 @@ var ErrWouldEvict = errors.New("the change could evict keys that are safe now")
 // and all still fit. If more keys follow, a smaller size never counts as fitting. It also returns the earlier settings.
 func (s *Service) ChangeSafely(ctx context.Context, to settings.Cache, keysFollow bool) (old settings.Cache, warnings []string, err error) {
 	warnings, err = s.change(ctx, to.DB, func(before settings.Caches) (settings.Cache, error) {
-		old, _ = s.learn(before).Find(to.DB)
+		old, _ = before.Find(to.DB)
 		old.DB = to.DB
 		exposesKeys := old.Size == 0 || old.Volatile && !to.Volatile
 		if to.Size == 0 || !exposesKeys && (to.Size >= old.Size || !keysFollow && s.fits(ctx, to)) {
@@ -66,7 +61,7 @@ func (s *Service) fits(ctx context.Context, to settings.Cache) bool {
 // Resize is Change for the size of a cache alone.
 func (s *Service) Resize(ctx context.Context, db uint8, size int64) (now settings.Cache, warnings []string, err error) {
 	warnings, err = s.change(ctx, db, func(before settings.Caches) (settings.Cache, error) {
-		old, isCache := s.learn(before).Find(db)
+		old, isCache := before.Find(db)
 		if !isCache {
 			return old, api.Refused("database %d is no cache: see `shardkv cache list`, or make it one with `shardkv cache set`", kv.DBNumber(db))
 		}
@@ -81,14 +76,14 @@ func (s *Service) Resize(ctx context.Context, db uint8, size int64) (now setting
 type decideFunc func(before settings.Caches) (settings.Cache, error)
 
 func (s *Service) change(ctx context.Context, id uint8, decide decideFunc) (warnings []string, err error) {
-	if !s.cfg.Peers.Joined() {
-		return nil, api.ErrNotJoined
-	}
-	before, after, err := s.store(ctx, decide)
+	before, after, err := s.list.Store(ctx, func(before settings.Caches) (settings.Caches, error) {
+		to, err := decide(before)
+		return before.With(to, time.Now().UnixMilli()), err
+	})
 	if err != nil {
 		return nil, err
 	}
-	if err := s.awaitShards(ctx, s.learn(after).Num); err != nil {
+	if err := s.awaitShards(ctx, after.Num); err != nil {
 		return nil, err
 	}
 	old, wasCache := before.Find(id)
@@ -107,65 +102,17 @@ func (s *Service) change(ctx context.Context, id uint8, decide decideFunc) (warn
 	return append(warnings, diskWarnings(s.cfg.Status(ctx), s.List(ctx))...), nil
 }
 
-// store has the ctrler store a change. Even one that alters nothing gets a new number, so that an
-// earlier edit that is still on its way is ignored.
-func (s *Service) store(ctx context.Context, decide decideFunc) (before, after settings.Caches, err error) {
-	for {
-		before, err = s.edit(ctx, settings.CacheEdit{})
-		if err != nil {
-			return before, after, api.Unavailable("the ctrler has no leader that answers, nothing was changed: see `shardkv status`")
-		}
-		to, err := decide(before)
-		if err != nil {
-			return before, after, err
-		}
-		wanted := s.learn(before).With(to, time.Now().UnixMilli())
-		after, err = s.edit(ctx, settings.CacheEdit{From: before.Num, To: wanted})
-		if err != nil {
-			return before, after, api.InDoubt("the ctrler did not answer in time, the change may still be made: repeat the command")
-		}
-		if slices.Equal(after.List, wanted.List) {
-			return before, after, nil
-		}
-	}
-}
-
-// edit repeats an edit through an election of the ctrler.
-func (s *Service) edit(ctx context.Context, e settings.CacheEdit) (settings.Caches, error) {
-	for {
-		call, cancel := context.WithTimeout(ctx, api.ChangeBudget)
-		stored, err := s.cfg.Peers.EditCaches(call, e)
-		cancel()
-		if err == nil || !wake.Sleep(ctx, retryPause) {
-			return stored, err
-		}
-	}
-}
-
-// awaitShards tells the nodes the settings until each shard has those with a number, or newer
-// ones. A shard keeps them through elections and moves, so one report of it is enough.
+// awaitShards tells the nodes the settings until each shard has those with a number, or newer ones.
 func (s *Service) awaitShards(ctx context.Context, num uint64) error {
-	config, err := s.cfg.Peers.Newest(ctx) // A node that has just started knows none.
-	if err != nil {
-		return api.InDoubt("the change is stored, but the ctrler no longer answers: repeat the command")
-	}
-	pending := slices.Clone(config.Owners) // by shard: its owner, or 0
-	for {
+	const unconfirmed = "the change is stored, but group %d has not confirmed it and may still evict as before: see `shardkv status`, then repeat the command"
+	return s.list.AwaitShards(ctx, unconfirmed, func() (shards []int) {
 		for _, g := range s.survey(ctx, s.everyone()).groups {
-			for _, id := range g.Shards {
-				if g.Num >= num && id < len(pending) {
-					pending[id] = 0
-				}
+			if g.Num >= num {
+				shards = append(shards, g.Shards...)
 			}
 		}
-		first := slices.IndexFunc(pending, func(owner shard.GID) bool { return owner != 0 })
-		if first < 0 {
-			return nil
-		}
-		if !wake.Sleep(ctx, retryPause) {
-			return api.InDoubt("the change is stored, but group %d has not confirmed it and may still evict as before: see `shardkv status`, then repeat the command", pending[first])
-		}
-	}
+		return shards
+	})
 }
 
 // diskWarnings names the first host that lacks the room for its part of the caches.

@@ -145,7 +145,7 @@ func (s *Service) askClaims(ctx context.Context, node string, own nodeUse) (answ
 }
 
 func (s *Service) serveClaims(_ context.Context, _ string, told nodeUse) (nodeUse, error) {
-	own := s.ownUse(s.learn(told.Settings))
+	own := s.ownUse(s.list.Learn(told.Settings))
 	s.reports.add(own.Led)
 	s.hear(told.Led)
 	return own, nil

@@ -30,12 +30,7 @@ type groupUse struct {
 }
 
 func (s *Service) serveUse(_ context.Context, _ string, told settings.Caches) (nodeUse, error) {
-	newest := s.learn(told)
-	for _, g := range s.cfg.Replicas() {
-		g.Caches().Connect(s)
-		g.Caches().Offer(newest)
-	}
-	return s.ownUse(newest), nil
+	return s.ownUse(s.list.Offer(told)), nil
 }
 
 func (s *Service) ownUse(caches settings.Caches) nodeUse {
@@ -66,7 +61,7 @@ func (s *Service) survey(ctx context.Context, nodes []string) survey {
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
 	v := survey{useCall.AskAll(ctx, s.cfg.Net, nodes, s.Settings()), map[shard.GID]groupUse{}}
 	for _, node := range v.nodes {
-		s.learn(node.Settings)
+		s.list.Learn(node.Settings)
 		for gid, g := range node.Led {
 			if g.Term >= v.groups[gid].Term {
 				v.groups[gid] = g

@@ -1,14 +1,9 @@
-// Package caches changes and shows the databases that are caches. It takes their settings from the
-// ctrler to this node's replicas, and carries the calls between their evictors.
-//
-// Only settings that the ctrler has stored are passed on, and the highest number wins everywhere.
-// So a node may take them from any other, however late they come.
+// Package caches changes and shows the databases that are caches, and carries the calls between their evictors.
 package caches
 
 import (
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"shardkv/group"
@@ -20,7 +15,9 @@ import (
 	"shardkv/internal/transport"
 	"shardkv/node/api"
 	"shardkv/node/local/metrics"
+	"shardkv/node/ops/lists"
 	"shardkv/node/peers"
+	"shardkv/node/peers/catalog"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/router"
 )
@@ -58,16 +55,19 @@ type Config struct {
 type Service struct {
 	cfg     Config
 	reports reports
+	list    lists.Copy[settings.Caches]
 
 	mu      sync.Mutex
-	newest  atomic.Pointer[settings.Caches] // is read without mu
-	evicted int64                           // the highest count of the cluster so far
+	evicted int64 // the highest count of the cluster so far
 }
 
 // New returns a service that answers other nodes.
 func New(c Config) *Service {
 	s := &Service{cfg: c, reports: reports{groups: map[shard.GID]heard{}, calls: map[string]*call{}}}
-	s.newest.Store(new(settings.Caches))
+	s.list = lists.Copy[settings.Caches]{
+		Peers: c.Peers, Edit: c.Peers.EditCaches, Holders: s.evictors,
+		InRegistry: func(r catalog.Registry) settings.Caches { return r.Caches },
+	}
 	useCall.Handle(c.Net, s.serveUse)
 	claimsCall.Handle(c.Net, s.serveClaims)
 	accessesCall.Handle(c.Net, s.serveAccesses)
@@ -75,25 +75,24 @@ func New(c Config) *Service {
 	return s
 }
 
+// evictors returns those of the open replicas, each connected to the other nodes.
+func (s *Service) evictors() (all []lists.Holder[settings.Caches]) {
+	for _, g := range s.cfg.Replicas() {
+		g.Caches().Connect(s)
+		all = append(all, g.Caches())
+	}
+	return all
+}
+
 // Settings returns the newest that this node knows.
-func (s *Service) Settings() settings.Caches { return s.learn(s.cfg.Peers.Registry().Caches) }
+func (s *Service) Settings() settings.Caches { return s.list.Get() }
 
 // Databases returns those that are caches. It takes no lock, since the router asks for every request.
 func (s *Service) Databases() (dbs kv.DBSet) {
-	for _, c := range s.newest.Load().List {
+	for _, c := range s.list.Peek().List {
 		dbs.Add(c.DB)
 	}
 	return dbs
-}
-
-// learn takes settings, and returns the newest.
-func (s *Service) learn(c settings.Caches) settings.Caches {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c.Num > s.newest.Load().Num {
-		s.newest.Store(new(c))
-	}
-	return *s.newest.Load()
 }
 
 // Run follows the settings until ctx ends.
@@ -101,28 +100,13 @@ func (s *Service) Run(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for pause := readsEvery; wake.Sleep(ctx, wake.Together(pause)); {
-		registry := s.cfg.Peers.Registry()
-		newest := s.learn(registry.Caches)
+		newest := s.list.Sync(ctx)
 		for _, g := range s.cfg.Replicas() {
-			newest = s.learn(g.Caches().Logged()) // A recovered ctrler may know less.
-			g.Caches().Connect(s)
-			g.Caches().Offer(newest)
 			s.passOnReads(ctx, g, &calls)
-		}
-		if registry.At > 0 && registry.Caches.Num < newest.Num {
-			s.restore(ctx, settings.CacheEdit{From: registry.Caches.Num, To: newest})
 		}
 		pause = recheck
 		if len(newest.List) > 0 {
 			pause = readsEvery
 		}
 	}
-}
-
-// restore gives a recovered ctrler the settings that it has lost. If the registry was merely
-// behind, the ctrler ignores the edit.
-func (s *Service) restore(ctx context.Context, edit settings.CacheEdit) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	_, _ = s.cfg.Peers.EditCaches(ctx, edit) // or in the next round
 }

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 
+	"shardkv/ctrler/placement"
 	"shardkv/internal/settings"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
@@ -63,11 +64,15 @@ func (x *Service) EditCaches(ctx context.Context, e settings.CacheEdit) (setting
 }
 
 func (x *Service) editCachesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
-	edit := settings.ReadCacheEdit(r)
+	return x.editListHere(ctx, r, settings.ReadCaches, (*placement.State).Caches)
+}
+
+func (x *Service) editListHere[L settings.List](ctx context.Context, r *wire.Reader, read func(*wire.Reader) L, stored func(*placement.State) L) ([]byte, error) {
+	edit := settings.ReadEdit(r, read)
 	c, err := x.Calls.CtrlerTarget(r)
 	if err != nil {
 		return nil, err
 	}
-	caches, err := c.EditCaches(ctx, edit)
-	return caches.Append(nil), err
+	err = c.EditList(ctx, edit)
+	return stored(c.State()).Append(nil), err
 }

@@ -103,6 +103,6 @@ type Ctrler interface {
 	Repairs(ctx context.Context) (lines []string, pending bool, err error)
 	Cancel(ctx context.Context) (placement.Change, error)
 	Configure(ctx context.Context, c settings.Change) (settings.Settings, error)
-	EditCaches(ctx context.Context, e settings.CacheEdit) (settings.Caches, error)
+	EditList(ctx context.Context, edit placement.Command) error
 	EditUsers(ctx context.Context, e settings.UserEdit) (settings.Users, bool, error)
 }
