@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"shardkv/group"
+	"shardkv/internal/feed"
 	"shardkv/node/ops/caches"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/router"
@@ -13,7 +14,7 @@ import (
 func (n *Node) openCaches(context.Context) error {
 	n.caches = caches.New(caches.Config{
 		Self: n.dir.Node(), Net: peercall.WithLoopback(n.dir.Node(), n.trans), Peers: n.peers, Router: func() *router.Router { return n.router },
-		Counters: &n.metrics.Keyspace, Replicas: n.groupReplicas, Status: n.admin.Status,
+		Counters: &n.metrics.Keyspace, Replicas: n.groupReplicas, Status: n.admin.Status, Feeds: func() feed.List { return n.feeds.Settings() },
 	})
 	return n.metrics.Registry.Register(n.caches)
 }

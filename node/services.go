@@ -144,14 +144,16 @@ func (c cluster) Self() api.Node {
 	return self
 }
 
-// Status adds what is known of backups, caches and users. Each part may wait for a group that is down.
+// Status adds what is known of backups, caches, feeds and users. Each part may wait for a group that is down.
 func (c cluster) Status(ctx context.Context) api.Status {
 	var lastBackup string
 	var caches []adminapi.Cache
+	var feeds []adminapi.Feed
 	var problems, warnings, cacheWarnings []string
 	var asking sync.WaitGroup
 	asking.Go(func() { lastBackup, problems, warnings = c.n.backups.Report(ctx) })
 	asking.Go(func() { caches, cacheWarnings = c.n.caches.Report(ctx) })
+	asking.Go(func() { feeds = c.n.feeds.List(ctx) })
 	s := c.Service.Status(ctx)
 	asking.Wait()
 	s.LastBackup = lastBackup
@@ -163,6 +165,7 @@ func (c cluster) Status(ctx context.Context) api.Status {
 		s.Problems = append(s.Problems, "the standby cannot go on: "+s.Standby.Problem)
 	}
 	s.Caches = caches
+	s.Feeds = feeds
 	s.Warnings = slices.Concat(warnings, cacheWarnings, c.n.userWarnings(s.Members), s.Warnings)
 	return s
 }

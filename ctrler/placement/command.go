@@ -6,6 +6,7 @@ import (
 
 	"shardkv/ctrler/permit"
 	"shardkv/ctrler/planner/layout"
+	"shardkv/internal/feed"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
@@ -227,6 +228,8 @@ func readBody(r *wire.Reader, tag byte) Command {
 		return settings.ReadChange(r)
 	case settings.TagCacheEdit:
 		return settings.ReadEdit(r, settings.ReadCaches)
+	case settings.TagFeedEdit:
+		return settings.ReadEdit(r, feed.ReadList)
 	case settings.TagUserEdit:
 		return settings.ReadUserEdit(r)
 	case settings.TagAdoptUsers:

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"shardkv/internal/feed"
 	"shardkv/internal/settings"
 	"shardkv/internal/version"
 )
@@ -47,6 +48,31 @@ func TestCachesAreKept(t *testing.T) {
 	for _, s := range []*State{r.state, loaded} {
 		if got := s.Caches(); !reflect.DeepEqual(got, second) {
 			t.Errorf("got %v", got)
+		}
+	}
+}
+
+func TestFeedsAreKept(t *testing.T) {
+	r := newReplica(t, 4, Balanced)
+	f, err := settings.FeedSpec{Key: "changes", Match: []string{"user:*"}, Events: []string{"del"}}.Parse()
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := feed.List{}.With(f, 1000)
+	r.step(t, Upgrade{version.Feeds - 1})
+	if r.step(t, settings.FeedEdit{To: list}).Refused == nil {
+		t.Fatal("accepted before its version")
+	}
+	r.step(t, Upgrade{version.Feeds})
+	r.step(t, settings.FeedEdit{To: list})
+	r.step(t, settings.FeedEdit{To: feed.List{Num: 2000}}) // overtaken
+	loaded, err := Load(r.rows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range []*State{r.state, loaded} {
+		if got := s.Feeds(); !reflect.DeepEqual(got, list) || s.Caches().Num != 0 {
+			t.Errorf("got %v, and the caches %v", got, s.Caches())
 		}
 	}
 }

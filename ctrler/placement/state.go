@@ -7,6 +7,7 @@ import (
 
 	"shardkv/ctrler/permit"
 	"shardkv/ctrler/planner/layout"
+	"shardkv/internal/feed"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/version"
@@ -28,6 +29,7 @@ type State struct {
 	layout   layout.Layout
 	settings settings.Settings
 	caches   settings.Caches
+	feeds    feed.List
 	users    settings.Users
 	permits  permit.Table
 }
@@ -87,6 +89,9 @@ func Load(r Reader) (*State, error) {
 		return nil, err
 	}
 	if err := eachRow(r, rowCaches, 0, func(_ []byte, w *wire.Reader) { s.caches = settings.ReadCaches(w) }); err != nil {
+		return nil, err
+	}
+	if err := eachRow(r, rowFeeds, 0, func(_ []byte, w *wire.Reader) { s.feeds = feed.ReadList(w) }); err != nil {
 		return nil, err
 	}
 	if err := eachRow(r, rowPermits, 0, func(_ []byte, w *wire.Reader) { s.permits = permit.Read(w) }); err != nil {
@@ -169,6 +174,6 @@ func (s *State) Query(r Reader, num uint64) (shard.Config, error) {
 // edit returns a copy of s whose maps may be changed.
 func (s *State) edit() *State {
 	return &State{
-		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version, s.layout, s.settings, s.caches, s.users, s.permits,
+		s.cluster, s.newest, maps.Clone(s.groups), maps.Clone(s.nodes), maps.Clone(s.owed), s.requests, s.repaired, s.hosts, s.version, s.layout, s.settings, s.caches, s.feeds, s.users, s.permits,
 	}
 }

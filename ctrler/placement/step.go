@@ -61,6 +61,8 @@ func (s *State) Step(tx Tx, c Command) (*State, Reply) {
 		next, err = s.configure(tx, c)
 	case settings.CacheEdit:
 		next, err = s.editCaches(tx, c)
+	case settings.FeedEdit:
+		next, err = s.editFeeds(tx, c)
 	case settings.UserEdit:
 		next, err = s.editUsers(tx, c)
 	case settings.AdoptUsers:

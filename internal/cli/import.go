@@ -150,7 +150,11 @@ func (c *command) withRedis(ctx context.Context, cmd *ucli.Command, role string,
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(copyMemoryLimit))
 	}
 	defer r.terminal.end()
-	return run(r)
+	err = run(r)
+	if errors.Is(err, rediscopy.ErrNotEmpty) {
+		return adviseOfFeeds(ctx, cmd, err)
+	}
+	return err
 }
 
 func (r *copyRun) useURL(role string) (err error) {

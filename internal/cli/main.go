@@ -114,7 +114,7 @@ func (c *command) app() *ucli.Command {
 		Commands: []*ucli.Command{
 			c.initCluster(), c.initSecrets(), c.serve(), c.dev(), c.status(), c.members(), c.groups(), c.shards(), c.hotkeys(), c.migrations(), c.config(), c.locate(),
 			c.space(), c.inspect(), c.slowlog(), c.clients(), c.events(),
-			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.rebalance(), c.cache(), c.upgrade(), c.backup(), c.standby(), c.importRedis(), c.exportRedis(), c.tls(), c.check(), c.completion(), c.version(),
+			c.group(), c.ctrler(), c.verify(), c.get(), c.set(), c.append(), c.del(), c.node(), c.rebalance(), c.cache(), c.feed(), c.upgrade(), c.backup(), c.standby(), c.importRedis(), c.exportRedis(), c.tls(), c.check(), c.completion(), c.version(),
 		},
 		Action:         func(context.Context, *ucli.Command) error { return usagef("no command; `shardkv --help` lists them") },
 		OnUsageError:   badFlagValue,

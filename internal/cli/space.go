@@ -39,7 +39,7 @@ func (c *command) space() *ucli.Command {
 			if raw {
 				return c.printJSON(space)
 			}
-			return c.print(spaceText(space, cmd.Int("count")) + recordsText(space.OnceRecords))
+			return c.print(spaceText(space, cmd.Int("count")) + recordsText(space.OnceRecords) + outboxesText(space.OutboxBytes))
 		},
 	}
 }
@@ -90,6 +90,13 @@ func recordsText(records diag.OnceRecords) string {
 		about = "~"
 	}
 	return fmt.Sprintf("\nONCE keeps %s%s beside the keys, in %s%s.\n", about, size(records.Bytes), about, plural(int(records.Count), "record"))
+}
+
+func outboxesText(bytes int64) string {
+	if bytes == 0 {
+		return ""
+	}
+	return fmt.Sprintf("\nThe outboxes of feeds keep %s beside the keys: see `shardkv feed list`.\n", size(bytes))
 }
 
 func share(part, whole int64) string {

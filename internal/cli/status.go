@@ -110,6 +110,9 @@ func statusText(s api.Status, now time.Time) string {
 	b.WriteString("\nCTRLER\n" + raftText(s.Ctrler))
 	b.WriteString("\nGROUPS\n" + groupsText(s.Groups))
 	b.WriteString("\nMEMBERS\n" + membersText(s.Members))
+	if len(s.Feeds) > 0 {
+		b.WriteString("\nFEEDS\n" + feedsText(s.Feeds))
+	}
 	if len(s.Plan) > 0 {
 		b.WriteString("\nPLAN\n" + planText(s.Plan))
 	}

@@ -34,6 +34,8 @@ type Space struct {
 
 	// OnceRecords is what the idempotency records take beside the keys. Only a query for all keys has it.
 	OnceRecords OnceRecords `json:"once_records,omitzero"`
+	// OutboxBytes is likewise what the events take that have not reached their feeds' streams.
+	OutboxBytes int64 `json:"outbox_bytes,omitempty"`
 
 	MissingShards int `json:"missing_shards,omitempty"` // not counted: no group has answered for them
 }

@@ -112,6 +112,9 @@ type List struct {
 	Feeds []Feed // ascending by ID
 }
 
+// Number implements settings.List.
+func (l List) Number() uint64 { return l.Num }
+
 // Find returns the feed with a key, or nil.
 func (l List) Find(key []byte) *Feed {
 	for i := range l.Feeds {

@@ -113,7 +113,7 @@ func (l *link) beginImport(ctx context.Context, owner *ownership, source positio
 		return false, nil
 	}
 	resumed, err = owner.claim(ctx, l, source, wouldWrite)
-	if errors.Is(err, errNotEmpty) {
+	if errors.Is(err, ErrNotEmpty) {
 		err = fmt.Errorf("%w: nothing was changed; give --replace to overwrite keys of the same name", err)
 	}
 	return resumed, err

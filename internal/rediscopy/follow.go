@@ -63,7 +63,7 @@ func Follow(ctx context.Context, o FollowOptions) (Result, error) {
 			return f.result, fmt.Errorf("%w: --follow has stopped and kept the copy; compare them with `import --check`, and empty shardkv's databases to follow again", lost)
 		}
 		switch {
-		case errors.Is(err, errNotEmpty):
+		case errors.Is(err, ErrNotEmpty):
 			return f.result, fmt.Errorf("%w: --follow would delete or replace them, so empty the databases first", err)
 		case errors.Is(err, errOtherWriter):
 			return f.result, fmt.Errorf("%w: --follow has stopped, since it would overwrite or delete its keys; see `import --check`", err)

@@ -18,8 +18,10 @@ import (
 // importPrefix begins the names of the connections whose writes a node counts apart.
 const importPrefix = "shardkv-import-"
 
+// ErrNotEmpty is wrapped by an import that would overwrite keys.
+var ErrNotEmpty = errors.New("the cluster has keys")
+
 var (
-	errNotEmpty    = errors.New("the cluster has keys")
 	errNoRecord    = errors.New("this host has no record that they are an unfinished copy by the same command")
 	errOtherWriter = errors.New("another client has written to shardkv since the copy began")
 	errUnsure      = errors.New("another client may have written since the copy began, as a node has restarted, does not answer or runs an older release")
@@ -57,7 +59,7 @@ func loadOwnership(o *Options) *ownership {
 }
 
 // claim begins a copy if the databases that it would write are empty, and resumes one if their keys are
-// an earlier copy. Otherwise its error is errNotEmpty.
+// an earlier copy. Otherwise its error is ErrNotEmpty.
 func (o *ownership) claim(ctx context.Context, l *link, source positions, wouldWrite func(db int) (bool, error)) (resumed bool, err error) {
 	reports, complete := l.writes.poll(ctx) // before the keys are listed, so that no write falls in between
 	examples, err := l.exampleKeys(ctx)
@@ -74,7 +76,7 @@ func (o *ownership) claim(ctx context.Context, l *link, source positions, wouldW
 			continue
 		}
 		if err := o.resumable(db, source, reports.sum(o.covers(l)), complete); err != nil {
-			return false, fmt.Errorf("%w in database %d, such as %.100q, and %w", errNotEmpty, db, examples[db], err)
+			return false, fmt.Errorf("%w in database %d, such as %.100q, and %w", ErrNotEmpty, db, examples[db], err)
 		}
 		resumed = true
 	}

@@ -1,12 +1,14 @@
 package settings
 
 import (
+	"shardkv/internal/feed"
 	"shardkv/internal/wire"
 )
 
 // Tags in the ctrler's log.
 const (
 	TagCacheEdit byte = 28 // since cluster version 6
+	TagFeedEdit  byte = 29 // since cluster version 9
 )
 
 // List is a setting that the ctrler stores and replaces as a whole, and that each shard logs.
@@ -25,6 +27,7 @@ type Edit[L List] struct {
 // The edits of each list.
 type (
 	CacheEdit = Edit[Caches]
+	FeedEdit  = Edit[feed.List]
 )
 
 // Replaces says whether the edit applies to a stored list.
@@ -37,7 +40,11 @@ func (Edit[L]) Kind() string { return "edit a setting" }
 
 // Append appends the command.
 func (e Edit[L]) Append(b []byte) []byte {
-	return e.AppendBody(append(b, commandVersion, TagCacheEdit))
+	tag := TagCacheEdit
+	if _, ofFeeds := any(e).(FeedEdit); ofFeeds {
+		tag = TagFeedEdit
+	}
+	return e.AppendBody(append(b, commandVersion, tag))
 }
 
 // AppendBody appends what ReadEdit reads.

@@ -1,5 +1,5 @@
-// Package settings holds what CONFIG SET, ACL SETUSER and `cache set` change for the whole cluster.
-// The ctrler stores it. The package is pure.
+// Package settings holds what CONFIG SET, ACL SETUSER, `cache set` and `feed create` change for the
+// whole cluster. The ctrler stores it. The package is pure.
 package settings
 
 import (

@@ -40,6 +40,7 @@ var levels = map[string]acl.Level{
 	"/v1/clients":    acl.Read,
 	"/v1/events":     acl.Read,
 	"/v1/caches":     acl.Read,
+	"/v1/feeds":      acl.Read,
 	"/v1/timeline":   acl.Read,
 
 	"/v1/node/leave":        acl.Admin,

@@ -11,8 +11,8 @@ import (
 	"shardkv/internal/settings"
 )
 
-// cacheBudget lets a change of a cache outlast elections.
-const cacheBudget = 15 * time.Second
+// listBudget lets a change of the caches or the feeds outlast elections.
+const listBudget = 15 * time.Second
 
 // cacheService is package ops/caches.
 type cacheService interface {
@@ -40,9 +40,9 @@ func handleCaches(mux *http.ServeMux, caches cacheService) {
 		return adminapi.CacheChanged{DB: *req.DB, Size: req.Size, Volatile: req.Volatile, Warnings: warnings}, err
 	}
 	mux.Handle(adminapi.PathCaches, route{http.MethodGet, nil, ReadBudget, show})
-	mux.Handle(adminapi.PathCacheSet, route{http.MethodPost, nil, cacheBudget, change})
-	mux.Handle(adminapi.PathCacheResize, route{http.MethodPost, nil, cacheBudget, change})
-	mux.Handle(adminapi.PathCacheUnset, route{http.MethodPost, nil, cacheBudget, change})
+	mux.Handle(adminapi.PathCacheSet, route{http.MethodPost, nil, listBudget, change})
+	mux.Handle(adminapi.PathCacheResize, route{http.MethodPost, nil, listBudget, change})
+	mux.Handle(adminapi.PathCacheUnset, route{http.MethodPost, nil, listBudget, change})
 }
 
 func readCacheRequest(r *http.Request) (req adminapi.CacheRequest, err error) {

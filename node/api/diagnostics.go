@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"shardkv/internal/adminapi"
 	"shardkv/internal/base/glob"
 	"shardkv/internal/base/timespan"
 	"shardkv/internal/diag"
@@ -40,13 +41,14 @@ type diagnosticRoutes struct {
 	history eventHistory
 	cluster Cluster
 	monitor Monitor
+	feeds   feedService
 }
 
 func handleDiagnostics(mux *http.ServeMux, o Options) {
 	if o.Diagnostics == nil || o.Events == nil {
 		return
 	}
-	d := diagnosticRoutes{o.Diagnostics, o.Events, o.Cluster, o.Monitor}
+	d := diagnosticRoutes{o.Diagnostics, o.Events, o.Cluster, o.Monitor, o.Feeds}
 	get := http.MethodGet
 	mux.Handle("/v1/space", route{get, []string{"db", "prefix", "count"}, diag.Budget, d.space})
 	mux.Handle("/v1/inspect", route{get, []string{"db", "key", "cursor"}, diag.Budget, d.inspect})
@@ -106,7 +108,17 @@ func (d diagnosticRoutes) space(r *http.Request, q url.Values) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.Space(r.Context(), userOf(r.Context()), diag.SpaceQuery{DB: db, Prefix: q.Get("prefix"), Count: count})
+	var feeds []adminapi.Feed
+	var asking sync.WaitGroup
+	if d.feeds != nil && db == diag.AllDatabases && q.Get("prefix") == "" {
+		asking.Go(func() { feeds = d.feeds.List(r.Context()) })
+	}
+	space, err := d.Space(r.Context(), userOf(r.Context()), diag.SpaceQuery{DB: db, Prefix: q.Get("prefix"), Count: count})
+	asking.Wait()
+	for _, f := range feeds {
+		space.OutboxBytes += f.Backlog
+	}
+	return space, err
 }
 
 func (d diagnosticRoutes) inspect(r *http.Request, q url.Values) (any, error) {

@@ -36,6 +36,7 @@ type Options struct {
 	Diagnostics diagnostics  // nil: no routes for space, keys, slow commands, clients and events
 	Events      eventHistory // likewise
 	Caches      cacheService // nil: no routes for caches
+	Feeds       feedService  // nil: no routes for feeds
 }
 
 // Bounds of a connection.

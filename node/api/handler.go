@@ -39,6 +39,7 @@ func Handler(o Options) http.Handler {
 	handleUpgrade(v1, o.Upgrader)
 	handleDiagnostics(v1, o)
 	handleCaches(v1, o.Caches)
+	handleFeeds(v1, o.Feeds)
 	handleProfiles(v1, o)
 	v1.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, NotFound("no such endpoint: %.100q", r.URL.Path))

@@ -55,6 +55,7 @@ func (s service) routes() map[string]route {
 
 func (s service) status(r *http.Request) Status {
 	st := s.cluster.Status(r.Context())
+	hideFeedNames(userOf(r.Context()), st.Feeds)
 	st.Diagnose(time.Now())
 	return st
 }

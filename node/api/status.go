@@ -24,6 +24,7 @@ type Status struct {
 	Retired         []uint32        `json:"retired_groups,omitempty"` // automatic groups that have ended for good
 
 	Caches []adminapi.Cache `json:"caches,omitempty"`
+	Feeds  []adminapi.Feed  `json:"feeds,omitempty"`
 
 	LastBackup string `json:"last_backup"` // of the newest whole backup or restore point, in RFC 3339; "" if none is known
 

@@ -83,6 +83,10 @@ func TestRealCluster(t *testing.T) {
 		t.Fatal(stderr)
 	}
 	p.see("caches", `1\s+any key\s+2.0 MiB\s+0 B`)
+	if _, stderr, status := c.Nodes[0].CLI(bound, "feed", "create", "<i>changes", "--match", "<b>*", "--db", "2"); status != 0 {
+		t.Fatal(stderr)
+	}
+	p.see("feeds", `<i>changes\s+2\s+<b>\*`)
 	p.shots("healthy")
 	checkMove(p, c, client)
 

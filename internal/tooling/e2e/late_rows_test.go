@@ -70,6 +70,11 @@ var lateSettings = []lateRequest{
 		request: "$ cache resize 1 --size 1MiB", undo: "$ cache resize 1 --size 3MiB", observe: "$ cache list"},
 	{covers: "/v1/caches/unset", kind: transport.KindEditCaches, text: "\x80\x80\x40", timeout: api.ChangeBudget, before: "$ cache set 1 --size 1MiB; $ cache set 2 --size 1MiB",
 		request: "$ cache unset 1", undo: "$ cache set 1 --size 2MiB", observe: "$ cache list"},
+	// The text is the key of a feed in the list, which the call that only reads lacks.
+	{covers: "/v1/feeds/create", kind: transport.KindEditFeeds, text: "late-feed", timeout: api.ChangeBudget, before: "$ feed create late-feed --match x --size 2MiB",
+		request: "$ feed create late-feed --match x --size 1MiB", undo: "$ feed create late-feed --match x --size 3MiB", observe: "$ feed list"},
+	{covers: "/v1/feeds/drop", kind: transport.KindEditFeeds, text: "late-feed", timeout: api.ChangeBudget, before: "$ feed create late-feed --match x; $ feed create other --match x",
+		request: "$ feed drop other", undo: "$ feed create other --match x --size 2MiB", observe: "$ feed list"},
 	{kind: transport.KindScriptLoad, request: "SCRIPT LOAD return·1", undo: "SCRIPT FLUSH", observe: "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"},
 	{kind: transport.KindScriptFlush, request: "SCRIPT FLUSH", undo: "SCRIPT LOAD return·1", observe: "SCRIPT EXISTS e0e1f9fabfc9d4800c877a703b823ac0578ff8db"},
 	{covers: "client|kill", kind: transport.KindClients, request: "CLIENT KILL TYPE normal"},

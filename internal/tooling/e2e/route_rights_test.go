@@ -40,7 +40,7 @@ var routeExposures = map[string]exposure{
 
 	"/v1/status": clusterState, "/v1/members": clusterState, "/v1/groups": clusterState, "/v1/migrations": clusterState,
 	"/v1/config": clusterState, "/v1/shards": clusterState, "/v1/locate?key=k": clusterState, "/v1/verify": clusterState,
-	"/v1/node": clusterState, "/v1/upgrade": clusterState, "/v1/caches": clusterState,
+	"/v1/node": clusterState, "/v1/upgrade": clusterState, "/v1/caches": clusterState, "/v1/feeds": clusterState,
 
 	"/v1/hotkeys": allNames, "/v1/traffic": allNames, "/v1/overview": allNames, "/v1/space": allNames,
 	"/v1/space?db=DB": namesInDB, "/v1/keys?pattern=*&db=DB": namesInDB, "/v1/inspect?key=KEY&db=DB": value,
@@ -56,6 +56,7 @@ var routeExposures = map[string]exposure{
 	"/v1/backup/cut": allData, "/v1/backup/renew": allData, "/v1/backup/release": allData, "/v1/backup/page": allData,
 	"/v1/restore/marker": allData, "/v1/restore/load": allData, "/v1/restore/keys": allData,
 	"/v1/restore/functions": allData, "/v1/restore/settings": allData, "/v1/standby/role": allData, "/v1/standby/apply": allData,
+	"/v1/feeds/create": allData, "/v1/feeds/drop": allData,
 }
 
 // A ServeMux cannot list its routes, so this looks for paths in the product's source.

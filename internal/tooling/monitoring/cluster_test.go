@@ -25,7 +25,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// startCluster runs three nodes with TLS and a cache, so that they export every metric.
+// startCluster runs three nodes with TLS, a cache and a feed, so that they export every metric.
 func startCluster(t *testing.T) *harness.Cluster {
 	c, err := harness.New(t.TempDir(), harness.Settings{Shards: 16, CtrlerReplicas: 3, GroupReplicas: 3, TLS: true}, harness.Three(1)...)
 	must(t, err)
@@ -33,6 +33,9 @@ func startCluster(t *testing.T) *harness.Cluster {
 	must(t, c.Start())
 	must(t, c.AwaitServing(bound))
 	if _, stderr, status := c.Nodes[0].CLI(bound, "cache", "set", "0", "--size", "64MiB"); status != 0 {
+		t.Fatal(stderr)
+	}
+	if _, stderr, status := c.Nodes[0].CLI(bound, "feed", "create", "changes", "--match", "*", "--db", "9"); status != 0 {
 		t.Fatal(stderr)
 	}
 	return c

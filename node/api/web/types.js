@@ -22,9 +22,11 @@
  * @typedef {{cluster: {name: string}, config: {num: number}, ctrler: Raft, groups: Group[],
  *   members: Member[], migrations: Move[], problems: string[], warnings: string[], plan: Step[],
  *   last_backup: string, rebalance_paused?: boolean, plan_bytes_left: number, plan_seconds_left?: number,
- *   caches?: Cache[], standby?: {point: string, lag_seconds: number, unconfirmed?: boolean}}} Status
+ *   caches?: Cache[], feeds?: Feed[], standby?: {point: string, lag_seconds: number, unconfirmed?: boolean}}} Status
  * @typedef {{db: number, size: number, used: number, volatile: boolean, evicted: number, hits: number,
  *   misses: number, incomplete?: boolean}} Cache
+ * @typedef {{id: number, key: string, match: string[], stream_db: number, entries: number, resets: number,
+ *   backlog_bytes: number, lag_seconds: number, incomplete?: boolean}} Feed
  *
  * @typedef {Record<"gid" | "keys" | "bytes" | "reads" | "writes" | "unserved", number[]>} Shards
  * @typedef {{node: {node: string, version: string}, status: Status, traffic: Traffic,
@@ -41,7 +43,7 @@
  *   gid: number, leader: string, elements: KeyElement[], next?: string}} Key
  * @typedef {{prefix: string, prefix_base64?: string, keys: number, bytes: number}} Prefix
  * @typedef {{keys: number, bytes: number, estimated: boolean, missing_shards?: number, prefixes: Prefix[],
- *   largest: (KeyName & {db: number, type: string, bytes: number})[]}} Space
+ *   outbox_bytes?: number, largest: (KeyName & {db: number, type: string, bytes: number})[]}} Space
  * @typedef {{time: string, node: string, client: string, name: string, user: string, command: string,
  *   duration_us: number}} SlowCommand
  * @typedef {{node: string, addr: string, name: string, user: string, commands_per_s: number, bytes_per_s: number,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"shardkv/internal/adminapi"
+	"shardkv/internal/feed"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
 	"shardkv/node/api"
@@ -78,6 +79,9 @@ type decideFunc func(before settings.Caches) (settings.Cache, error)
 func (s *Service) change(ctx context.Context, id uint8, decide decideFunc) (warnings []string, err error) {
 	before, after, err := s.list.Store(ctx, func(before settings.Caches) (settings.Caches, error) {
 		to, err := decide(before)
+		if to.Size > 0 && slices.ContainsFunc(s.cfg.Feeds().Feeds, func(f feed.Feed) bool { return f.StreamDB == id }) {
+			err = api.Refused("database %d holds the stream of a feed, which a cache could evict: choose another database, or see `shardkv feed list`", kv.DBNumber(id))
+		}
 		return before.With(to, time.Now().UnixMilli()), err
 	})
 	if err != nil {

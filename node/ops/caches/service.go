@@ -9,6 +9,7 @@ import (
 	"shardkv/group"
 	"shardkv/internal/base/wake"
 	"shardkv/internal/cache"
+	"shardkv/internal/feed"
 	"shardkv/internal/kv"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
@@ -49,6 +50,7 @@ type Config struct {
 	Counters *metrics.Keyspace
 	Replicas func() []*group.Group // those that are open
 	Status   func(context.Context) api.Status
+	Feeds    func() feed.List
 }
 
 // Service is one node's part of the caches.

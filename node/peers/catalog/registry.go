@@ -11,6 +11,7 @@ import (
 	"shardkv/ctrler"
 	"shardkv/ctrler/placement"
 	"shardkv/ctrler/planner/layout"
+	"shardkv/internal/feed"
 	"shardkv/internal/settings"
 	"shardkv/internal/shard"
 	"shardkv/internal/transport"
@@ -33,6 +34,7 @@ type Registry struct {
 	Settings settings.Settings // zero before cluster version 3
 	UsersID  uint64            // settings.Users.ID; zero before cluster version 5
 	Caches   settings.Caches   // zero before cluster version 6
+	Feeds    feed.List         // zero before cluster version 9
 }
 
 const (
@@ -184,7 +186,7 @@ func (c *RegistryCache) local() (Registry, error) {
 	if !ok {
 		return Registry{}, ctrler.ErrNotFormed
 	}
-	return Registry{at, cluster, s.Groups(), s.Nodes(), s.Hosts(), s.Layout(), s.Settings(), s.Users().ID, s.Caches()}, nil
+	return Registry{at, cluster, s.Groups(), s.Nodes(), s.Hosts(), s.Layout(), s.Settings(), s.Users().ID, s.Caches(), s.Feeds()}, nil
 }
 
 func (g Registry) append(b []byte) []byte {
@@ -199,7 +201,8 @@ func (g Registry) append(b []byte) []byte {
 	for _, id := range names {
 		b = wire.AppendString(wire.AppendString(b, id), g.Names[id])
 	}
-	withUsers := g.UsersID != 0 || g.Caches.Num > 0 // a part needs all before it
+	withCaches := g.Caches.Num > 0 || g.Feeds.Num > 0 // a part needs all before it
+	withUsers := g.UsersID != 0 || withCaches
 	withSettings := g.Settings.Num > 0 || withUsers
 	withLayout := g.Layout.Num > 0 || withSettings
 	if len(g.Hosts.Voters)+len(g.Hosts.Removed) > 0 || withLayout {
@@ -214,8 +217,11 @@ func (g Registry) append(b []byte) []byte {
 	if withUsers {
 		b = binary.AppendUvarint(b, g.UsersID)
 	}
-	if g.Caches.Num > 0 {
+	if withCaches {
 		b = g.Caches.Append(b)
+	}
+	if g.Feeds.Num > 0 {
+		b = g.Feeds.Append(b)
 	}
 	return b
 }
@@ -244,6 +250,9 @@ func readRegistry(r *wire.Reader) Registry {
 	}
 	if r.Len() > 0 {
 		g.Caches = settings.ReadCaches(r)
+	}
+	if r.Len() > 0 {
+		g.Feeds = feed.ReadList(r)
 	}
 	return g
 }

@@ -5,6 +5,7 @@ import (
 
 	"shardkv/ctrler/placement"
 	"shardkv/ctrler/planner/layout"
+	"shardkv/internal/feed"
 	"shardkv/internal/shard"
 	"shardkv/internal/wire"
 	"shardkv/membership"
@@ -35,11 +36,12 @@ func TestRegistryTravels(t *testing.T) {
 		Groups: map[shard.GID]placement.Group{1: {Epoch: 2, Servers: []string{"a.1", "b.1"}, Base: 4}},
 		Names:  map[string]string{"a": "host-a"},
 		Layout: layout.Layout{Num: 3, Groups: map[shard.GID][]string{1: {"host-a"}}},
+		Feeds:  feed.List{Num: 5}, // without the parts before it
 	}
 	r := wire.NewReader(g.append(nil))
 	if got := readRegistry(r); r.Close() != nil || got.At != 9 || got.Cluster != g.Cluster || got.Groups[1].Base != 4 || got.Names["a"] != "host-a" {
 		t.Errorf("%+v, %v", got, r.Err())
-	} else if len(got.Layout.Assigned("host-a")) != 1 {
-		t.Errorf("layout %+v", got.Layout)
+	} else if len(got.Layout.Assigned("host-a")) != 1 || got.Feeds.Num != 5 {
+		t.Errorf("layout %+v, feeds %+v", got.Layout, got.Feeds)
 	}
 }

@@ -27,5 +27,6 @@ func (x *Service) Serve() {
 	x.Calls.Handle(transport.KindUsers, rpc.Whole(x.editUsersHere))
 	x.Calls.Handle(transport.KindConfigure, rpc.Whole(x.configureHere))
 	x.Calls.Handle(transport.KindEditCaches, rpc.Whole(x.editCachesHere))
+	x.Calls.Handle(transport.KindEditFeeds, rpc.Whole(x.editFeedsHere))
 	x.Calls.Handle(transport.KindPromise, x.servePromise)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"shardkv/ctrler/placement"
+	"shardkv/internal/feed"
 	"shardkv/internal/settings"
 	"shardkv/internal/transport"
 	"shardkv/internal/wire"
@@ -65,6 +66,16 @@ func (x *Service) EditCaches(ctx context.Context, e settings.CacheEdit) (setting
 
 func (x *Service) editCachesHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
 	return x.editListHere(ctx, r, settings.ReadCaches, (*placement.State).Caches)
+}
+
+// EditFeeds is EditCaches for the feeds.
+func (x *Service) EditFeeds(ctx context.Context, e settings.FeedEdit) (feed.List, error) {
+	r, err := x.Calls.AtLeader(ctx, 0, transport.KindEditFeeds, e.AppendBody(rpc.NewRequest(0)), x.editFeedsHere)
+	return rpc.Decode(r, err, feed.ReadList)
+}
+
+func (x *Service) editFeedsHere(ctx context.Context, r *wire.Reader) ([]byte, error) {
+	return x.editListHere(ctx, r, feed.ReadList, (*placement.State).Feeds)
 }
 
 func (x *Service) editListHere[L settings.List](ctx context.Context, r *wire.Reader, read func(*wire.Reader) L, stored func(*placement.State) L) ([]byte, error) {

@@ -300,3 +300,22 @@ tests:
         eval_time: 120m
         exp_samples:
           - {labels: '{alertname="ShardkvPlanStuck"}', value: 1}
+
+  - name: a feed falls behind, and has a reset as its leader changes
+    interval: 1m
+    input_series:
+      - series: shardkv_feed_lag_seconds{job="shardkv",instance="a",feed="7"}
+        values: 0x20 70+60x19
+      - series: shardkv_feed_resets_total{job="shardkv",instance="a",feed="7"}
+        values: 2x20 stale
+      - series: shardkv_feed_resets_total{job="shardkv",instance="b",feed="7"}
+        values: _x21 3x19
+    promql_expr_test:
+      - expr: ALERTS{alertname=~"ShardkvFeed.*",alertstate="firing"}
+        eval_time: 20m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertname=~"ShardkvFeed.*",alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ShardkvFeedBehind"}', value: 1}
+          - {labels: '{alertname="ShardkvFeedReset"}', value: 1}

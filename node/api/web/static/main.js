@@ -6,6 +6,7 @@ import { Refusal, forgetCredentials, get, hasCredentials, setCredentials } from 
 import { showCaches } from "./caches.js";
 import { initCharts, showCharts } from "./charts.js";
 import { byId, el, fill, input } from "./dom.js";
+import { showFeeds } from "./feeds.js";
 import { showGroups, showHosts } from "./hosts.js";
 import { initKeys, showHotKeys } from "./keys.js";
 import { initLocate, showLocation } from "./locate.js";
@@ -36,7 +37,7 @@ function show(overview) {
     openTab();
   }
   byId("main").classList.remove("stale");
-  for (const section of [showSummary, showPlan, showMap, showMoves, showCharts, showHotKeys, showLocation, showCaches, showGroups, showHosts]) {
+  for (const section of [showSummary, showPlan, showMap, showMoves, showCharts, showHotKeys, showLocation, showCaches, showFeeds, showGroups, showHosts]) {
     section(overview);
   }
 }

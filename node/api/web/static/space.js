@@ -65,6 +65,7 @@ function render(space) {
       within && el("button", { "data-all": 0 }, "All keys"),
     ),
     space.keys > 0 ? el("div", { class: "halves names" }, ...tables.map((t) => el("div", {}, t))) : empty("No keys."),
+    Boolean(space.outbox_bytes) && el("p", { class: "note" }, `The outboxes of feeds keep ${size(space.outbox_bytes ?? 0)} beside the keys.`),
     space.estimated && el("p", { class: "note" }, "~ is estimated from samples."),
     Boolean(space.missing_shards) && el("p", { class: "error" }, `The figures lack ${plural(space.missing_shards ?? 0, "shard")}.`),
   ];

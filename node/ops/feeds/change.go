@@ -1,0 +1,142 @@
+package feeds
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"shardkv/internal/feed"
+	"shardkv/internal/kv"
+	"shardkv/internal/settings"
+	"shardkv/internal/version"
+	"shardkv/node/api"
+)
+
+const unconfirmed = "the change is stored, but group %d has not confirmed it: see shardkv status, then repeat the command"
+
+// Create adds a feed, or changes those of its limits that the spec states. It returns the feed's
+// settings once the start of every shard has reached the stream.
+func (s *Service) Create(ctx context.Context, spec settings.FeedSpec) (settings.FeedSpec, error) {
+	f, err := spec.Parse()
+	if err != nil {
+		return spec, api.Invalid("%v", err)
+	}
+	after, err := s.store(ctx, func(before feed.List) (feed.List, error) {
+		old := before.Find(f.Key)
+		if old != nil && spec.KeepSeconds == 0 {
+			f.Keep = old.Keep
+		}
+		if old != nil && spec.Size == 0 {
+			f.Size = old.Size
+		}
+		return before.With(f, time.Now().UnixMilli()), s.admit(ctx, before, f)
+	})
+	if err != nil {
+		return spec, err
+	}
+	id := after.Find(f.Key).ID
+	return settings.SpecOf(f), s.await(ctx, after, func(r Report) []int {
+		figures, logged := r.find(id)
+		return slices.DeleteFunc(r.Shards, func(shard int) bool { return !logged || slices.Contains(figures.Starting, shard) })
+	})
+}
+
+// admit returns why a feed cannot join a list.
+func (s *Service) admit(ctx context.Context, list feed.List, f feed.Feed) error {
+	old := list.Find(f.Key)
+	_, isCache := s.cfg.Caches().Find(f.StreamDB)
+	switch {
+	case old != nil && !old.SameEntries(&f):
+		return api.Refused("the feed %s has other settings: drop it first", shown(f.Key))
+	case old == nil && len(list.Feeds) >= feed.MaxFeeds:
+		return api.Refused("a cluster can have %d feeds: drop one", feed.MaxFeeds)
+	case isCache:
+		return api.Refused("database %d is a cache, which could evict the stream: add --stream-db", kv.DBNumber(f.StreamDB))
+	}
+	reply := s.cfg.Do(ctx, kv.Command{Op: kv.OpType, DB: f.StreamDB, Args: [][]byte{f.Key}})
+	switch found := string(reply.Data); {
+	case reply.Kind == kv.Error:
+		return api.Unavailable("cannot read %s, nothing was changed (%s): see shardkv status", shown(f.Key), found)
+	case found != "none" && found != kv.Stream.String():
+		return api.Refused("%s is a %s: delete it, or choose another key", shown(f.Key), found)
+	}
+	return nil
+}
+
+// Drop removes a feed, and leaves its stream. It returns once no shard records for it.
+func (s *Service) Drop(ctx context.Context, key string) error {
+	missing := api.NotFound("there is no feed %s: see shardkv feed list", shown([]byte(key)))
+	if s.cfg.Peers.Joined() && s.cfg.Version() < version.Feeds {
+		return missing
+	}
+	found := false
+	after, err := s.store(ctx, func(before feed.List) (feed.List, error) {
+		found = found || before.Find([]byte(key)) != nil
+		return before.Without([]byte(key), time.Now().UnixMilli()), nil
+	})
+	if err == nil { // Even without the feed, since this may repeat a drop that was not confirmed.
+		err = s.await(ctx, after, Report.allShards)
+	}
+	if err == nil && !found {
+		return missing
+	}
+	return err
+}
+
+// Replace leaves the cluster with these feeds alone. It does not wait for their streams, which a standby cannot write.
+func (s *Service) Replace(ctx context.Context, specs []settings.FeedSpec) error {
+	if len(specs) == 0 && s.cfg.Version() < version.Feeds {
+		return nil
+	}
+	if len(specs) > feed.MaxFeeds {
+		return api.Invalid("a cluster can have %d feeds", feed.MaxFeeds)
+	}
+	after, err := s.store(ctx, func(before feed.List) (feed.List, error) {
+		now := time.Now().UnixMilli()
+		next := feed.List{Num: before.Without(nil, now).Num}
+		for _, spec := range specs {
+			f, err := spec.Parse()
+			if err != nil {
+				return next, api.Invalid("the saved feed %s: %v", shown([]byte(spec.Key)), err)
+			}
+			next = next.With(f, now)
+		}
+		return next, nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.await(ctx, after, Report.allShards)
+}
+
+func (s *Service) store(ctx context.Context, change func(feed.List) (feed.List, error)) (feed.List, error) {
+	if err := version.Require("a feed", version.Feeds, s.cfg.Version()); err != nil && s.cfg.Peers.Joined() {
+		return feed.List{}, api.Refused("%v", err)
+	}
+	_, after, err := s.list.Store(ctx, change)
+	return after, err
+}
+
+// await tells the nodes a list, until done has named each shard in a report that has the list or a newer one.
+func (s *Service) await(ctx context.Context, list feed.List, done func(Report) []int) error {
+	return s.list.AwaitShards(ctx, unconfirmed, func() (shards []int) {
+		for _, r := range s.survey(ctx) {
+			if r.Num >= list.Num {
+				shards = append(shards, done(r)...)
+			}
+		}
+		return shards
+	})
+}
+
+func (r Report) allShards() []int { return r.Shards }
+
+// shown quotes a key unless it is plain text.
+func shown(key []byte) string {
+	name := string(key[:min(len(key), feed.MaxKey)])
+	if strconv.CanBackquote(name) {
+		return name
+	}
+	return strconv.Quote(name)
+}
