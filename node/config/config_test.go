@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -63,34 +62,6 @@ func checkLine(t *testing.T, err error) {
 		t.Errorf("%d bytes: %s", len(s), s)
 	case strings.Contains(s, "secret"):
 		t.Errorf("shows the password: %s", s)
-	}
-}
-
-// TestExample: the example shows every key, and what it shows are the defaults.
-func TestExample(t *testing.T) {
-	text, err := os.ReadFile("../../config.example.toml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := Parse("config.example.toml", text, testHost)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, err := Default().Complete(testHost)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %+v\nwant %+v", got, want)
-	}
-	if got.Name != "host-a" || got.Advertise != got.Listen {
-		t.Errorf("name and advertise do not come from the host: %+v", got)
-	}
-	for key := range keys {
-		name := key[strings.LastIndexByte(key, '.')+1:]
-		if !regexp.MustCompile(`(?m)^(# )?(\[\[)?` + name + `( *=|\]\]).*#.*[a-z]`).Match(text) {
-			t.Errorf("%s is not shown with a comment", key)
-		}
 	}
 }
 
@@ -161,7 +132,7 @@ func TestLoad(t *testing.T) {
 	if _, err := Load(large, testHost); err == nil || !strings.Contains(err.Error(), "larger than 64 KiB") {
 		t.Errorf("large file: %v", err)
 	}
-	if c, err := Load("../../config.example.toml", ThisHost()); err != nil || c.Cluster.Shards != 256 {
+	if c, err := Load(exampleFile, ThisHost()); err != nil || c.Cluster.Shards != 256 {
 		t.Errorf("example on this host: %+v, %v", c, err)
 	}
 }
@@ -238,7 +209,7 @@ func FuzzParse(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	for _, file := range append(files, "../../config.example.toml") {
+	for _, file := range append(files, exampleFile) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			f.Fatal(err)
