@@ -80,7 +80,7 @@ func TestCutOffLeaderNeverReadsStale(t *testing.T) {
 
 // passUntil lets the time of the bubble pass, or returns once ctx ends.
 func passUntil(ctx context.Context, d time.Duration) {
-	if d == 0 { // no timer that is due already: see docs/testing.md
+	if d == 0 { // no timer that is due already: see CONTRIBUTING.md
 		return
 	}
 	select {

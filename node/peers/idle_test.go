@@ -71,7 +71,7 @@ func TestIdleReplicas(t *testing.T) {
 	}, "a", "b")
 }
 
-// dawdle takes so long. It makes no timer that is due already: see docs/testing.md.
+// dawdle takes so long. It makes no timer that is due already: see CONTRIBUTING.md.
 func dawdle(d time.Duration) {
 	if d > 0 {
 		<-time.After(d)

@@ -16,7 +16,7 @@ import (
 // later runs f d from now in its own goroutine; the returned func waits for it.
 func later(d time.Duration, f func()) (wait func()) {
 	done := make(chan struct{})
-	time.AfterFunc(d, func() { // not After: docs/testing.md says why
+	time.AfterFunc(d, func() { // not After: CONTRIBUTING.md says why
 		defer close(done)
 		f()
 	})

@@ -4,6 +4,12 @@
 // arranged.
 //
 //	go run ./internal/tooling/bench -h
+//	go run ./internal/tooling/bench -short -out short.jsonl   # 8 workloads, about an hour
+//
+// It needs Linux, git, redis-server and a real disk in -dir. It builds etcd and NATS itself.
+// Keep the machine idle. Machines vary by more than most code changes do, so compare two builds
+// within one run, with -baseline BINARY. -rtt 1ms adds that round trip between the nodes of
+// shardkv and etcd.
 //
 // It only starts, measures and stops; the load comes from a process of its own
 // for each run: this program again (package load) for stores that speak the

@@ -36,7 +36,7 @@ const (
 	compareBound = 3 * time.Minute // for the first comparison of a run, which takes what is idle
 )
 
-// settings of a run, from the environment; docs/testing.md tells of them.
+// settings of a run, from the environment; doc.go lists them.
 func settings(t *testing.T) (seeds []uint64, shape plan.Shape) {
 	t.Helper()
 	count := 1

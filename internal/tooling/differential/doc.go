@@ -1,6 +1,7 @@
 // Package differential sends seeded random commands to Redis 7.2 and to shardkv, in
 // RESP2 and RESP3, and compares the replies and the keyspace events. Its tests need the build
 // tag redis and the server that SHARDKV_REDIS_SERVER names. SHARDKV_SEED chooses other sequences.
+// A data command that is in no grammar fails TestEveryCommandHasAForm.
 //
 // Each .txt file in testdata is a grammar, which also has the words of words.def:
 //

@@ -10,6 +10,7 @@
 //
 // The environment differs from a real cluster in these ways:
 //   - Network policies are not enforced. Every component is an admin, but pods are not.
+//   - It has neither cert-manager nor Prometheus's operator.
 //   - There is no registry. The images pause and alpine:3 are stand-ins, without the public authorities.
 //   - Volumes are folders, each used once. They have no size, and need no time to attach.
 //   - A killed machine resets its connections, and loses no unsynced writes.

@@ -8,8 +8,11 @@
 // Oracles judge every reply and every state; a list of mutants, each one rule
 // broken, proves that they would notice.
 //
-// TestSeeds runs the product (SHARDKV_SIM_SEEDS=100000 for a long run) and says
-// which states were reached; TestMutants with SHARDKV_TEST=long counts the seeds that catch each flaw of the model;
+// SHARDKV_SIM_SEEDS sets the number of worlds, and 5x means five times those of the long form.
+// A simulator fails if its worlds never reach one of the states that it lists.
+//
+// TestSeeds runs the product and says which states were reached;
+// TestMutants with SHARDKV_TEST=long counts the seeds that catch each flaw of the model;
 // TestTraces and TestScripts play the traces of mutants that seeds seldom meet;
 // TestSeed with SHARDKV_SIM_SEED=N shows what happened in one world that failed.
 //

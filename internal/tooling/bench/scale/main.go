@@ -4,8 +4,10 @@
 //
 //	go run ./internal/tooling/bench/scale -h
 //
-// With the word costs it compares what an operation costs in two releases, and fails if a count
-// has grown too much. With targets it holds some counts to fixed limits. docs/testing.md describes both.
+// With the word costs it runs the same workloads on two releases, and counts an operation's log entries,
+// peer calls, allocations and bytes. It fails if one is over 1.25 times the old count, unless allowances.txt
+// gives a higher limit and the reason. With targets it holds the cost of commands that span groups to the
+// fixed limits in targets.go.
 //
 //	go run ./internal/tooling/bench/scale costs -h
 //	go run ./internal/tooling/bench/scale targets -h
