@@ -49,7 +49,7 @@ func reference() (text string) {
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(rows)) {
-		text += "\n### " + strings.ToUpper(group[:1]) + group[1:] + "\n\n| command | effect | access |\n|---|---|---|\n" + rows[group]
+		text += "\n### " + strings.ToUpper(group[:1]) + group[1:] + "\n\n" + referenceTable(rows[group])
 	}
 	text += "\n## Unsupported commands\n\nThese are the other commands of Redis 7.2. Each gets an `-ERR` that says what to use instead.\n\n| commands | instead |\n|---|---|\n"
 	for _, row := range unsupported {
@@ -57,6 +57,15 @@ func reference() (text string) {
 		text += "| `" + names + "` | " + strings.ToUpper(row.instead[:1]) + row.instead[1:] + ". |\n"
 	}
 	return text
+}
+
+// referenceTable leaves out the column of access if it is empty in every row.
+func referenceTable(rows string) string {
+	const noAccess = "  |\n"
+	if strings.Count(rows, noAccess) == strings.Count(rows, "\n") {
+		return "| command | effect |\n|---|---|\n" + strings.ReplaceAll(rows, noAccess, "\n")
+	}
+	return "| command | effect | access |\n|---|---|---|\n" + rows
 }
 
 func referenceRow(prefix string, cmd *Command) string {
