@@ -1,6 +1,6 @@
 // Package chaos breaks a real cluster in every way that its kernel allows while
 // clients work and shards move, and judges what the clients were told. Its tests
-// stand behind the build tag chaos and need root; docs/testing.md lists the
+// stand behind the build tag chaos and need root; ../scenarios.md lists the
 // faults, and says when a run passes.
 //
 // A run is drawn from one seed (plan), carried out on processes in network
