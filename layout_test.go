@@ -36,7 +36,7 @@ var libraries = map[string][]string{
 	"github.com/KimMachineGun/automemlimit": {"node/local/hostmem"},
 	"github.com/prometheus/procfs":          {"node/local/hostmem"},
 	"github.com/schollz/progressbar/v3":     {"internal/cli"},
-	"github.com/redis/go-redis/v9":          {"internal/rediscopy", "internal/cli"},
+	"github.com/redis/go-redis/v9":          {"internal/rediscopy", "internal/cli", "internal/tooling/feedtest"},
 	"github.com/minio/minio-go/v7":          {"internal/backup/archive"},
 	"github.com/klauspost/compress":         {"internal/backup/archive", "store/sstable"},
 	"gopkg.in/ini.v1":                       {"internal/backup/archive"},

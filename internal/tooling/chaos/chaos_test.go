@@ -102,6 +102,7 @@ func mixed(t *testing.T, seed uint64, shape plan.Shape) map[string]int {
 	r.caches = &caches{w: r.w}
 	r.tasks.Go(func() { r.caches.run(r.ctx) })
 	r.startEvicting()
+	r.startFeed()
 	n.run(t.Context(), shape.Length, faults, changes)
 	if idle := r.txns.Idle(before); len(idle) > 0 {
 		t.Errorf("no progress under the faults: %v", idle)
@@ -137,8 +138,9 @@ type run struct {
 	rate float64 // operations a second before the first fault
 	stop func()  // the clients and the watch, once
 
-	caches   *caches // optional
-	evicting bool    // see startEvicting
+	caches   *caches   // optional
+	evicting bool      // see startEvicting
+	feed     *feedLoad // optional
 
 	ctx   context.Context // ends with stop
 	tasks sync.WaitGroup  // stop waits for them
@@ -207,6 +209,9 @@ func (r *run) end(n *nemesis) {
 	}
 	if r.evicting {
 		r.checkEvicting()
+	}
+	if r.feed != nil {
+		r.checkFeed()
 	}
 	verify(r.t, r.w, r.l, r.txns, r.x)
 	for _, err := range n.faults {

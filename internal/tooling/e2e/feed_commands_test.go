@@ -1,0 +1,115 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"shardkv/internal/adminapi"
+	"shardkv/internal/tooling/harness"
+)
+
+func TestFeedCommands(t *testing.T) {
+	t.Parallel()
+	n := emptyNode(t, 8, 1, 2)
+	repliesTo(t, n, "RPUSH list x")
+	setCache(t, n, 3, 1<<20)
+	for _, step := range []struct {
+		status     int
+		text, line string
+	}{
+		{0, "there is no feed", "list"},
+		{2, "--match", "create f"},
+		{2, "--match", "create f" + strings.Repeat(" --match x", 9)},
+		{2, "256 bytes", "create f --match " + strings.Repeat("x", 257)},
+		{2, "UTF-8", "create f --match \xff"},
+		{2, "--events", "create f --match x --events set,new"},
+		{2, "--events", "create f --match x --events sett"},
+		{2, "--db", "create f --match x --db -1"},
+		{2, "--stream-db", "create f --match x --stream-db 9999"},
+		{2, "--keep", "create f --match x --keep 0"},
+		{2, "--keep", "create f --match x --keep 5"},
+		{2, "--size", "create f --match x --size 5%"},
+		{1, "list is a list: delete it, or choose another key", "create list --match x"},
+		{1, "database 3 is a cache, which could evict the stream: add --stream-db", "create f --match x --db 3"},
+		{0, "24h0m and 1.0 GiB in database 4", "create f --match x --match y,z --db 3 --stream-db 4 --events del,evicted"},
+		{0, "168h0m and 1.0 GiB", "create f --match y,z --match x --db 3 --stream-db 4 --events evicted,del --keep 7d"},
+		{0, "168h0m and 2.0 MiB", "create f --match x --match y,z --db 3 --stream-db 4 --events del,evicted --size 2MiB"},
+		{1, "the feed f has other settings: drop it first", "create f --match x"},
+		{0, "x y,z  del,evicted", "list"},
+		{1, "there is no feed g: see shardkv feed list", "drop g"},
+		{1, `there is no feed "g\x1b"`, "drop g\x1b"},
+	} {
+		wantFeed(t, n, step.status, step.text, step.line)
+	}
+	wantOutput(t, n, 1, "database 4 holds the stream of a feed", "cache set 4 --size 1MiB --force")
+	must(t, n.Kill())
+	must(t, n.Start())
+	must(t, harness.Await(time.Minute, n.Serving))
+	wantFeed(t, n, 0, "its stream stays", "drop f")
+	wantFeed(t, n, 0, "there is no feed", "list")
+	if got := fmt.Sprint(repliesTo(t, n, "SELECT 4", "TYPE f")); got != "[OK stream]" {
+		t.Errorf("after the drop: %s", got)
+	}
+}
+
+func TestFeedsNeedTheirClusterVersion(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	old, err := harness.Released(harness.LastRelease)
+	must(t, err)
+	n := startShape(t, 4, 1, 1, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1}, Bin: old}).Nodes[0]
+	must(t, n.Kill())
+	n.Bin = ""
+	must(t, n.Start())
+	must(t, harness.Await(time.Minute, n.Serving))
+	wantFeed(t, n, 1, "a feed needs cluster version 9, and this cluster is at 8: upgrade every node, then run shardkv upgrade finalize", "create f --match x")
+	wantFeed(t, n, 1, "there is no feed f", "drop f")
+	wantOutput(t, n, 0, "", "upgrade finalize")
+	wantFeed(t, n, 0, "records", "create f --match x")
+}
+
+func TestFeedCreateSaysWhatIsDown(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := startShape(t, 8, 1, 2, harness.Spec{Name: "a", Groups: []int{1}}, harness.Spec{Name: "b", Groups: []int{2}}, harness.Spec{Name: "c", Ctrler: true})
+	a, b, ctrler := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+	wantFeed(t, a, 0, "records", "create f --match x")
+	must(t, b.Kill())
+	wantFeed(t, a, 1, "the change is stored, but group 2 has not confirmed it: see shardkv status, then repeat the command", "drop f")
+	must(t, b.Start())
+	wantFeed(t, a, 1, "there is no feed f", "drop f")
+	must(t, ctrler.Kill())
+	wantFeed(t, a, 1, "the ctrler has no leader that answers, nothing was changed: see shardkv status", "create f --match x")
+}
+
+func TestFeedShowsItsLag(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	n := emptyNode(t, 8, 1, 2)
+	mirror := startMirror(t, n)
+	repliesTo(t, n, "SET changes occupied", "ACL SETUSER shop on >"+routePassword+" ~user:* +@all")
+	setUsers(t, n, 0, 100, "x")
+	awaitStandbyProblem(t, n, `warning: the feed "changes" is`)
+	wantOutput(t, n, 0, "WRONGTYPE", "status")
+	wantOutput(t, n, 0, "The outboxes of feeds keep", "space")
+	label := fmt.Sprintf(`{feed="%d"}`, feedsAt(t, n)[0].ID)
+	series, err := n.Metrics(t.Context())
+	must(t, err)
+	for name, least := range map[string]float64{"lag_seconds": 10, "backlog_bytes": 700, "entries_total": 1, "resets_total": 1} {
+		if got := series["shardkv_feed_"+name+label]; got < least {
+			t.Errorf("%s is %v, want at least %v", name, got, least)
+		}
+	}
+	for _, path := range []string{"/v1/status", "/v1/overview", adminapi.PathFeeds, "/metrics"} {
+		_, body := routeUser{name: "shop"}.get(t, n, path)
+		if strings.Contains(body, "user:*") || strings.Contains(body, `"changes`) || !strings.Contains(body, "lag_seconds") {
+			t.Errorf("%s shows a user who cannot read the stream: %.2000s", path, body)
+		}
+	}
+	repliesTo(t, n, "DEL changes")
+	wantCopyOf(t, mirror, 100)
+}
