@@ -106,6 +106,7 @@ func (n *Node) openBackups(context.Context) error {
 		Users:     n.storedUsers,
 		Notify:    n.notify,
 		Caches:    n.caches,
+		Feeds:     n.feeds,
 		Confirm:   func() { n.confirmed.Store(true) },
 		Wrote:     n.countWrite,
 		SpareDisk: func() int64 { return n.disk.State().Free - n.disk.Threshold() },

@@ -1,5 +1,7 @@
 package backup
 
+import "shardkv/internal/settings"
+
 // Settings is what a cluster stores beside its keys.
 type Settings struct {
 	Cluster string  `json:"cluster"` // its id
@@ -9,6 +11,8 @@ type Settings struct {
 
 	UsersDenied bool `json:"users_denied,omitempty"` // there are users, but the backup's login may not list them
 	Unconfirmed bool `json:"unconfirmed,omitempty"`  // the node has not heard the ctrler since its start, so any part may be missing or old
+
+	Feeds []settings.FeedSpec `json:"feeds,omitempty"` // since cluster version 9
 }
 
 // User is a stored user. Its fields need not be UTF-8.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"shardkv/internal/backup"
@@ -60,6 +61,9 @@ func (c *command) restoreBackup(ctx context.Context, cmd *ucli.Command) error {
 	return c.runBackup(ctx, cmd, "restored", func(call context.Context, o archive.Options) (archive.Summary, error) {
 		evictions := watchEvictions(ctx, cmd)
 		s, err := archive.Restore(call, o, from, keys.Exclude...)
+		if errors.Is(err, archive.ErrOtherKeys) {
+			return s, adviseOfFeeds(ctx, cmd, err)
+		}
 		if err == nil {
 			for _, line := range evictions().warnings {
 				o.Warn(line)

@@ -112,7 +112,7 @@ func RestoreKeys(ctx context.Context, o Options, from Source, match Match) (Summ
 		o.Warn(fmt.Sprintf("no key matched %.100q at %s: check the pattern, or choose an earlier backup or point", strings.Join(match.Keys.Match, " or "), exactTime(m.Time)))
 	}
 	m.warnExpired(r.counts.Expired)
-	return m.Summary, r.counts, nil
+	return m.Summary, r.counts, m.restoreFeeds(ctx)
 }
 
 // savedKey is a key with its encoded records.

@@ -21,7 +21,8 @@ const (
 	expiryMargin = 2 * time.Minute
 )
 
-var errOtherKeys = errors.New("the cluster is not empty: it holds keys that this restore has not written")
+// ErrOtherKeys is wrapped by a restore that refuses to begin because the cluster has keys.
+var ErrOtherKeys = errors.New("the cluster is not empty: it holds keys that this restore has not written")
 
 var errOtherFunctions = errors.New("the cluster has libraries of functions, which would mix with those of the backup; " +
 	"run FUNCTION FLUSH, or keep the libraries and restore only the keys with --match '*'")
@@ -61,7 +62,7 @@ func Restore(ctx context.Context, o Options, from Source, exclude ...string) (Su
 	if m.filter != nil {
 		m.Keys = m.wantedKeys
 	}
-	return m.Summary, nil
+	return m.Summary, m.restoreFeeds(ctx)
 }
 
 // excluding returns the filter for some patterns. They apply neither to libraries nor to the markers of restores.
@@ -116,7 +117,7 @@ func (r restore) begin(ctx context.Context) error {
 
 // advise says what to do about a cluster that is not empty.
 func (r restore) advise(err error, marker backup.Marker) error {
-	if err != errOtherKeys && err != errOtherFunctions {
+	if err != ErrOtherKeys && err != errOtherFunctions {
 		return err
 	}
 	flush := "FLUSHALL"
@@ -196,7 +197,7 @@ func (r restore) requireAtMost(ctx context.Context, keys int64) error {
 				keys--
 			}
 			if keys < 0 {
-				return errOtherKeys
+				return ErrOtherKeys
 			}
 			return nil
 		})

@@ -19,7 +19,7 @@ func (o Options) warnOfSettings(m *manifest) {
 		o.Warn("the stored users are not saved: log in as a user who may run ACL LIST")
 	}
 	if m.Settings != nil && m.Settings.Unconfirmed {
-		o.Warn("the saved users, caches and notify-keyspace-events may be missing or old, since the node has not heard the ctrler since it started: " +
+		o.Warn("the saved users, caches, feeds and notify-keyspace-events may be missing or old, since the node has not heard the ctrler since it started: " +
 			"see `shardkv status`, and save again once the ctrler has a leader")
 	}
 }
@@ -43,7 +43,10 @@ func RestoreSettings(ctx context.Context, o Options, at At) (Summary, error) {
 	}
 	s := m.chain[0].Summary
 	s.ofPoint = p.number > 0
-	return s, m.restoreOtherSettings(ctx, true)
+	if err := m.restoreOtherSettings(ctx, true); err != nil {
+		return s, err
+	}
+	return s, m.restoreFeeds(ctx)
 }
 
 // settings returns those at the point, or nil if its release saved none.
@@ -77,6 +80,9 @@ func describeSettings(s *backup.Settings) string {
 	}
 	if len(s.Caches) > 0 {
 		parts = append(parts, fmt.Sprintf("caches: %d", len(s.Caches)))
+	}
+	if len(s.Feeds) > 0 {
+		parts = append(parts, fmt.Sprintf("feeds: %d", len(s.Feeds)))
 	}
 	if s.Events != "" {
 		parts = append(parts, fmt.Sprintf("notify-keyspace-events: %.40q", s.Events))
@@ -146,6 +152,18 @@ func (m *merged) restoreOtherSettings(ctx context.Context, replace bool) error {
 	others := backup.Settings{Cluster: s.Cluster, Users: s.Users, Events: s.Events}
 	_, err := m.sendSettings(ctx, backup.SettingsRequest{Settings: others, Replace: replace})
 	return err
+}
+
+// restoreFeeds comes last. A feed would record the restored keys, and a restore cannot be resumed once a stream has changed.
+func (m *merged) restoreFeeds(ctx context.Context) error {
+	s := m.settings()
+	if !m.source.Settings || s == nil || len(s.Feeds) == 0 {
+		return nil
+	}
+	if _, err := m.sendSettings(ctx, backup.SettingsRequest{Settings: backup.Settings{Feeds: s.Feeds}}); err != nil {
+		return fmt.Errorf("%w; only the feeds may be missing: add them with --settings-only", err)
+	}
+	return nil
 }
 
 func (m *merged) warnOfSavedSettings(s *backup.Settings) {

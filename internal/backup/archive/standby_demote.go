@@ -88,9 +88,9 @@ func (s *site) demote(ctx context.Context, discard bool) error {
 
 func (o Options) isEmpty(ctx context.Context) (bool, error) {
 	err := o.withCut(ctx, backup.CutRequest{}, func(cut *delta.Cut) error {
-		return cut.EachRecord(ctx, func(backup.Record) error { return errOtherKeys })
+		return cut.EachRecord(ctx, func(backup.Record) error { return ErrOtherKeys })
 	})
-	if err == errOtherKeys {
+	if err == ErrOtherKeys {
 		return false, nil
 	}
 	return err == nil, err

@@ -20,6 +20,7 @@ import (
 	"shardkv/internal/backup"
 	"shardkv/internal/consensus"
 	"shardkv/internal/kv"
+	"shardkv/internal/settings"
 	"shardkv/node/access/users"
 	"shardkv/node/local/datadir"
 	"shardkv/store"
@@ -110,6 +111,7 @@ func (r replica) settings(ctx context.Context) (backup.Cut, error) {
 	})
 	cluster, _ := state.Cluster()
 	saved := &backup.Settings{Cluster: cluster.ID, Users: users.Saved(state.Users()), Events: state.Settings().Events}
+	saved.Feeds = settings.SpecsOf(state.Feeds())
 	for _, c := range state.Caches().List {
 		saved.Caches = append(saved.Caches, backup.Cache{DB: kv.DBNumber(c.DB), Size: c.Size, Volatile: c.Volatile})
 	}

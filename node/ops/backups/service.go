@@ -25,6 +25,7 @@ import (
 	"shardkv/node/local/budget"
 	"shardkv/node/messaging/notify"
 	"shardkv/node/ops/caches"
+	"shardkv/node/ops/feeds"
 	"shardkv/node/peers"
 	"shardkv/node/peers/peercall"
 	"shardkv/node/router"
@@ -60,6 +61,7 @@ type Config struct {
 	Users  *users.Service
 	Notify *notify.Service
 	Caches *caches.Service
+	Feeds  *feeds.Service
 	Wrote  func(kv.Command) // is told of each write of a restore, which an import must not undo
 
 	Cluster   func() string // its id

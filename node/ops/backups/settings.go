@@ -38,6 +38,7 @@ func (s *Service) settings(ctx context.Context) *backup.Settings {
 	for _, c := range s.cfg.Caches.Settings().List {
 		saved.Caches = append(saved.Caches, backup.Cache{DB: kv.DBNumber(c.DB), Size: c.Size, Volatile: c.Volatile})
 	}
+	saved.Feeds = settings.SpecsOf(s.cfg.Feeds.Settings())
 	return saved
 }
 
@@ -55,6 +56,10 @@ func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.
 		if err := s.unsetOtherCaches(ctx, req, &answer); err != nil {
 			return answer, err
 		}
+	}
+	// The feeds come first, since a database that holds the stream of one cannot become a cache.
+	if err := s.restoreFeeds(ctx, req, &answer); err != nil {
+		return answer, err
 	}
 	for _, c := range saved.Caches {
 		if err := s.restoreCache(ctx, c, req, &answer); err != nil {

@@ -86,7 +86,7 @@ func (s *Service) Drop(ctx context.Context, key string) error {
 
 // Replace leaves the cluster with these feeds alone. It does not wait for their streams, which a standby cannot write.
 func (s *Service) Replace(ctx context.Context, specs []settings.FeedSpec) error {
-	if len(specs) == 0 && s.cfg.Version() < version.Feeds {
+	if len(specs) == 0 && s.Settings().Num == 0 {
 		return nil
 	}
 	if len(specs) > feed.MaxFeeds {
