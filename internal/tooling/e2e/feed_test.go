@@ -233,8 +233,8 @@ func TestSixteenFeeds(t *testing.T) {
 func TestFeedTakesAMillionExpiries(t *testing.T) {
 	skipIfShort(t)
 	const keys, depth = 1_000_000, 5000
-	c := startShape(t, 256, 3, 1, harness.Three(1)...)
-	n := c.Nodes[0]
+	n := emptyNode(t, 256, 1, 2)
+	mirror := feedtest.Start(t, buildConsumers(t), feedtest.Options{Dial: dialAny(n)})
 	client := dial(t, n)
 	toAll := func(command string, arg any) {
 		for i := 0; i < keys; i += depth {
@@ -252,7 +252,7 @@ func TestFeedTakesAMillionExpiries(t *testing.T) {
 	expiry := time.Now().Add(2*time.Since(start) + 15*time.Second)
 	toAll("PEXPIREAT", expiry.UnixMilli())
 	setUsers(t, n, 0, 100, "lasting")
-	mirror := startMirror(t, c.Nodes...)
+	wantFeed(t, n, 0, "records", "create changes --match user:*")
 	if time.Now().After(expiry) {
 		t.Fatal("void: the keys expired before the feed began")
 	}
