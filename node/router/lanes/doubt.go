@@ -1,6 +1,7 @@
 package lanes
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,9 @@ import (
 
 // doubtReply is shared: nobody changes a reply's bytes.
 var doubtReply = kv.CodedError(kv.InDoubt, "TIMEOUT no outcome within the client timeout; the write may or may not have been executed")
+
+// fencePrefix begins the key of an emptyWrite.
+const fencePrefix = "shardkv:fence:"
 
 // fence says whether the batch with some number can no longer take effect, since the group has logged
 // that or a later one. Unless other writes have seen to that, it sends an empty one.
@@ -42,11 +46,21 @@ func (q *queue) noteLogged(replies []kv.Reply) {
 	}
 }
 
+// isWide says whether the present batch is sent as a wide one. A fence alone is not, since a closed shard
+// refuses each wide batch as locked, which does not tell whether it was logged.
+func (q *queue) isWide() bool {
+	if q.class&wideClass == 0 {
+		return false
+	}
+	first := q.commands[0]
+	return len(q.commands) > 1 || first.Op != kv.OpPExpireAt || first.Once != nil || !bytes.HasPrefix(first.Args[0], []byte(fencePrefix))
+}
+
 // emptyWrite returns a write to a shard that changes no key. Unlike a batch without commands,
 // it tells by its reply whether a leader with a full disk has logged it.
 func emptyWrite(s shard.ID, keys shard.Map) kv.Command {
 	for i := 0; ; i++ {
-		if key := fmt.Appendf(nil, "shardkv:fence:{%d}", i); keys.Of(key) == s { // the tag keeps it out of any family
+		if key := fmt.Appendf(nil, fencePrefix+"{%d}", i); keys.Of(key) == s { // the tag keeps it out of any family
 			return kv.Command{Op: kv.OpPExpireAt, Args: [][]byte{key, []byte("1"), []byte("GT")}}
 		}
 	}

@@ -180,7 +180,7 @@ func (q *queue) attempt(clock int64, m *writeMessage) (full bool) {
 	q.state = onTheWay
 	q.flight++
 	m.add(q, machine.Batch{
-		Lane: q.lane, Seq: q.seq, Shard: q.shard, Stamp: q.stamp, InDoubt: q.inDoubt, Wide: q.class&wideClass != 0, Commands: q.commands,
+		Lane: q.lane, Seq: q.seq, Shard: q.shard, Stamp: q.stamp, InDoubt: q.inDoubt, Wide: q.isWide(), Commands: q.commands,
 	})
 	return false
 }
