@@ -73,6 +73,11 @@ type Cut struct {
 	Problem string `json:"problem,omitempty"`
 	// Follower goes with NextWithin too, and asks to be the one that applies points. Since cluster version 9.
 	Follower string `json:"follower,omitempty"`
+	// Progress goes with NextWithin too, and says how far a standby has loaded some points.
+	Progress string `json:"progress,omitempty"`
+
+	// Only to PathRelease: the Settings.FileUsers of the other sites, separated by spaces.
+	OtherFileUsers *string `json:"other_file_users,omitempty"`
 
 	Idle  bool `json:"idle,omitempty"`  // only to PathRenew: the cut has not been read for minutes
 	Saved bool `json:"saved,omitempty"` // only to PathRelease: a whole backup of this Time is stored

@@ -9,6 +9,8 @@ type Settings struct {
 	Caches  []Cache `json:"caches,omitempty"`
 	Events  string  `json:"notify_keyspace_events,omitempty"`
 
+	FileUsers string `json:"file_users,omitempty"` // the fingerprint of the users in the nodes' files; since cluster version 9
+
 	UsersDenied bool `json:"users_denied,omitempty"` // there are users, but the backup's login may not list them
 	Unconfirmed bool `json:"unconfirmed,omitempty"`  // the node has not heard the ctrler since its start, so any part may be missing or old
 
@@ -41,6 +43,8 @@ type SettingsRequest struct {
 	KeysFollow bool `json:"keys_follow,omitempty"`
 	// Exact gives a standby these settings and no others.
 	Exact bool `json:"exact,omitempty"`
+	// UsersOnly gives a standby these users and no others, and leaves its other settings. It needs cluster version 9.
+	UsersOnly bool `json:"users_only,omitempty"`
 }
 
 // SettingsAnswer is the answer of PathSettings.

@@ -20,6 +20,10 @@ const (
 // FollowerLife is for how many ms after its last heartbeat a follower stays the one that applies points.
 const FollowerLife = 8000
 
+// TextUsersDiffer explains Site.UsersDiffer.
+const TextUsersDiffer = "the other site's files have other users, rights or passwords, so a switchover may lock clients out: " +
+	"make the files the same at both sites, and send SIGHUP"
+
 // RoleRequest reads the states of all shards, or with Next replaces them. After an error, any of them may be replaced.
 type RoleRequest struct {
 	Cluster string         `json:"cluster,omitempty"` // its id, which a change needs
@@ -29,6 +33,9 @@ type RoleRequest struct {
 
 	Partial bool       `json:"partial,omitempty"` // a read leaves out the groups that do not answer
 	Only    []shard.ID `json:"only,omitempty"`    // the shards that Terms and Next are for; nil for all
+
+	// Incoming asks only whether so many bytes of records would fit once Empty is emptied.
+	Incoming int64 `json:"incoming,omitempty"`
 }
 
 // Command returns the write for one shard.
@@ -55,6 +62,12 @@ type Site struct {
 	Follower string          `json:"follower,omitempty"` // the one that applies points at a standby, if any does
 	Shards   standby.Shards  `json:"shards,omitempty"`   // none after a change
 	Only     []shard.ID      `json:"only,omitempty"`     // after a partial read, those whose states are in Shards
+
+	NoRoom string `json:"no_room,omitempty"` // why RoleRequest.Incoming would not fit
+
+	FileUsers      string `json:"file_users,omitempty"`       // as in Settings
+	OtherFileUsers string `json:"other_file_users,omitempty"` // as it was told in a Cut
+	UsersDiffer    bool   `json:"users_differ,omitempty"`     // by these two
 }
 
 // AppendApply appends the start of a request to PathApply. Records follow, of which those of one key are consecutive.

@@ -21,7 +21,10 @@ func (c *command) standby() *ucli.Command {
 	return &ucli.Command{Name: "standby", Usage: "keep a second cluster that can take over", Commands: []*ucli.Command{
 		{
 			Name: "demote", Usage: "close this cluster to clients, and make it a standby", Before: arity(0, 0), Action: c.demote,
-			Flags: []ucli.Flag{&ucli.BoolFlag{Name: "discard", Usage: "replace all its keys with those of the primary"}},
+			Flags: []ucli.Flag{
+				&ucli.BoolFlag{Name: "discard", Usage: "replace all its keys with those of the primary"},
+				&ucli.BoolFlag{Name: "force", Usage: "although the other site's files have other users or passwords"},
+			},
 		},
 		promote,
 		backupCommand("check", "DEST", "compare every key of a standby with its restore point", c.checkStandby),
@@ -59,6 +62,11 @@ func (c *command) runStandby(ctx context.Context, cmd *ucli.Command, run func(ar
 
 func (c *command) demote(ctx context.Context, cmd *ucli.Command) error {
 	return c.runStandby(ctx, cmd, func(o archive.Options) (any, string, error) {
+		if !cmd.Bool("force") && !cmd.Bool("discard") {
+			if err := archive.CheckUsers(ctx, o); err != nil {
+				return nil, "", err
+			}
+		}
 		point, err := archive.Demote(ctx, o, cmd.Bool("discard"))
 		if point.IsZero() {
 			return standby.Status{}, "this cluster is a standby: `shardkv backup follow DEST` loads it", err
@@ -148,6 +156,8 @@ func standbyText(s *standby.Status) string {
 		return ""
 	case s.Unconfirmed:
 		return "primary, closed to clients until `shardkv backup follow` confirms it\n"
+	case s.Point == "" && s.Progress != "":
+		return "standby, closed to clients, loading a point: " + s.Progress + "\n"
 	case s.Point == "":
 		return "standby, closed to clients, without a whole point\n"
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 
 	"shardkv/internal/backup"
@@ -62,6 +63,12 @@ var levels = map[string]acl.Level{
 	"/v1/migrations/cancel": acl.Admin,
 }
 
+// showKeys has the routes that may show names of keys.
+var showKeys = []string{"/v1/keys", "/v1/space", "/v1/inspect", "/v1/verify", "/v1/hotkeys", "/v1/traffic", "/v1/overview", "/v1/slowlog"}
+
+var errOldUsers = &Error{http.StatusForbidden, "this standby is behind, so its stored users may have been deleted at the primary: " +
+	"see `shardkv status`, or use a user of the nodes' files"}
+
 // maxLogged is how many bytes of an admin request's body are logged.
 const maxLogged = 512
 
@@ -91,11 +98,14 @@ func authenticated(o Options, next http.Handler) http.Handler {
 				return
 			}
 		}
-		if login := logIn(users, r); login != nil {
+		switch login := logIn(users, r); {
+		case login == nil:
+			challenge(w, r)
+		case login.User().Stored && slices.Contains(showKeys, r.URL.Path) && o.Backups != nil && o.Backups.UsersMayBeOld():
+			fail(w, errOldUsers)
+		default:
 			next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), loginKey{}, login)))
-			return
 		}
-		challenge(w, r)
 	})
 }
 

@@ -30,6 +30,7 @@ type Backups interface {
 	RestoreFunctions(context.Context, backup.FunctionsRequest) (backup.FunctionsAnswer, error)
 	Role(context.Context, backup.RoleRequest) (backup.Site, error)
 	Apply(ctx context.Context, body []byte) (struct{}, error)
+	UsersMayBeOld() bool
 }
 
 // unlogged has the admin routes that only continue a logged action, many times over.

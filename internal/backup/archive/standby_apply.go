@@ -16,6 +16,9 @@ import (
 // progressInterval is how much of a run's work a restart repeats.
 const progressInterval = 5 * time.Second
 
+// errNoRoom counts as damage, so that the standby tries fewer points, and a forced promotion opens at the last whole one.
+var errNoRoom = damageError{"the next point", "does not fit"}
+
 // applier applies consecutive points at a standby. It first stores the newest whole copy or deletion of
 // each key, from the newest point to the oldest, and then the later patches in their order. Each
 // file in each of the two passes is a step.
@@ -48,6 +51,9 @@ func (s *site) apply(ctx context.Context, chain []manifest) error {
 			break
 		}
 	}
+	if err := a.checkRoom(ctx, empty); err != nil {
+		return err
+	}
 	if err := a.verify(ctx); err != nil {
 		return err
 	}
@@ -59,6 +65,22 @@ func (s *site) apply(ctx context.Context, chain []manifest) error {
 	}
 	s.note(fmt.Sprintf("applied the point of %s, keys: %d, points: %d", exactTime(a.points.chain[0].Time), a.points.chain[0].Keys, len(a.points.chain)))
 	return nil
+}
+
+// checkRoom keeps a standby from giving up its whole point for a run that it could not finish.
+func (a *applier) checkRoom(ctx context.Context, empty backup.Replaced) error {
+	req := backup.RoleRequest{Empty: empty}
+	for _, m := range a.points.chain {
+		req.Incoming += m.Bytes
+	}
+	if req.Incoming == 0 || !a.Shards.Whole() {
+		return nil
+	}
+	var answer backup.Site
+	if err := a.Post(ctx, backup.PathRole, req, &answer); err != nil || answer.NoRoom == "" {
+		return err
+	}
+	return fmt.Errorf("%w, since %s: make room, or give up the present point with `shardkv standby demote --discard`", errNoRoom, answer.NoRoom)
 }
 
 // verify is also the first pass of seen, and finds the patches of the databases that no later point replaces.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -33,7 +34,7 @@ func (s *site) catchUp(ctx context.Context, h head) (current bool, err error) {
 	}
 	reached := s.Shards.Base().Number
 	if from.Number == 0 || isDamage(damage) && reached == from.Number && newest.base > reached {
-		if damage != nil {
+		if damage != nil && !errors.Is(damage, errNoRoom) {
 			s.Warn(fmt.Sprintf("%v, so all data is copied again from a later full point", damage))
 		}
 		damage = s.reload(ctx, newest)

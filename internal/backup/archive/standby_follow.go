@@ -121,19 +121,21 @@ func (s *site) review(ctx context.Context) error {
 
 // followAsStandby applies points until the cluster opens, and tells it why it cannot.
 func (s *site) followAsStandby(ctx context.Context, id string, every time.Duration) {
-	var problem atomic.Value
-	var changed wake.Signal
+	var report standbyReport
 	var beating sync.WaitGroup
 	defer beating.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	problem.Store("")
 	watch := standbyWatch{o: s.Options, id: id, silence: max(minSilence, 3*every), advanced: time.Now()}
 	watch.named.Store(s.Version >= version.Terms)
+	watch.o.Progress = func(at Progress) {
+		s.Progress(at)
+		report.advance(at)
+	}
 	beating.Go(func() {
 		for ctx.Err() == nil {
-			next := changed.Next()
-			watch.beat(ctx, problem.Load().(string))
+			next := report.changed.Next()
+			watch.beat(ctx, report.news())
 			select {
 			case <-next:
 			case <-time.After(heartbeatEvery):
@@ -149,14 +151,10 @@ func (s *site) followAsStandby(ctx context.Context, id string, every time.Durati
 		if errors.Is(err, errRoleChanged) || ctx.Err() != nil {
 			return
 		}
-		text := ""
 		if err != nil {
-			text = err.Error()
-			warner.warn(text)
+			warner.warn(err.Error())
 		}
-		if problem.Swap(text) != text {
-			changed.Wake()
-		}
+		report.endStep(err)
 		if isDamage(err) { // Each attempt reads the files again.
 			pause = min(2*pause, maxApplyPause)
 		} else {
@@ -174,6 +172,7 @@ type standbyWatch struct {
 	silence  time.Duration
 	newest   int64     // the number of the destination's newest point
 	advanced time.Time // when that was first seen
+	users    userFollower
 
 	id      string      // of the follower
 	named   atomic.Bool // the cluster is at a version that tells followers apart
@@ -182,8 +181,7 @@ type standbyWatch struct {
 
 // beat tells the cluster that this follower runs. If that fails for long, the cluster says that none does.
 // It also asks to be the one that applies points, provided that this host reaches the destination.
-func (w *standbyWatch) beat(ctx context.Context, problem string) {
-	news := backup.Cut{NextWithin: heartbeatLife, Problem: problem}
+func (w *standbyWatch) beat(ctx context.Context, news backup.Cut) {
 	looking, cancel := context.WithTimeout(ctx, tidyTimeout)
 	defer cancel()
 	if name, _ := w.o.Storage.first(looking, ""); name != "" && w.named.Load() {
@@ -236,8 +234,11 @@ func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
 		w.advanced = time.Now()
 	}
 	unregistered := s.register(ctx, h) // Points are applied all the same.
+	oldUsers := w.users.follow(ctx, s, h)
 	current, err = s.catchUp(ctx, h)
 	switch {
+	case current && oldUsers != nil:
+		return true, oldUsers
 	case current && unregistered != nil:
 		return true, fmt.Errorf("the standby cannot register with the primary: %w", unregistered)
 	case !current || time.Since(w.advanced) < w.silence:

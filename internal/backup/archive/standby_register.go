@@ -16,7 +16,8 @@ const standbysDir = "standbys/"
 // registration is the file by which a standby tells the primary that it exists, and that both are at
 // cluster version 9. Its name has the cluster's id and the content's checksum, so it is never overwritten.
 type registration struct {
-	Cluster string `json:"cluster"`
+	Cluster   string `json:"cluster"`
+	FileUsers string `json:"file_users,omitempty"` // as in backup.Settings
 }
 
 // bothFinalized says whether the destination may get files that release 0.8.0 does not know.
@@ -29,7 +30,7 @@ func (s *site) register(ctx context.Context, h head) error {
 	if !s.bothFinalized(h) || h.Cluster == s.id() {
 		return nil
 	}
-	data, _ := json.Marshal(registration{Cluster: s.id()}) // it has only strings
+	data, _ := json.Marshal(registration{Cluster: s.id(), FileUsers: s.FileUsers}) // it has only strings
 	name := fmt.Sprintf("%s-%.16s.json", s.id(), checksum(data))
 	own, _, err := s.listRegistrations(ctx)
 	if err != nil || slices.Contains(own, name) {
@@ -72,6 +73,7 @@ func (w *Writer) acceptRegistration(ctx context.Context, s *site) error {
 		return nil
 	}
 	w.dest.noteVersion(s.Version)
+	_ = s.relayFileUsers(ctx) // or before the next point
 	w.hasStandby = s.Shards.Registered() && w.dest.hasTerms()
 	if w.hasStandby {
 		return nil

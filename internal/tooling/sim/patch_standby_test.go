@@ -14,7 +14,7 @@ func TestPatchStandby(t *testing.T) {
 		{"a request in doubt is repeated in its term", archive + "standby_apply.go", " || a.change(ctx, a.Shards.Advance(a.run, done), nil) != nil {", " || done < 0 {", "EXPORT|REFUSED"},
 		{"a promotion leaves points out", archive + "standby_promote.go", "current, err := false, error(nil)", "current, err := true, error(nil)", "EXPORT|LOST|OPEN|STUCK"},
 		{"a promotion leaves the settings out", archive + "standby_promote.go", "Exact: true", "Exact: false", "SETTINGS"},
-		{"the standby keeps its problem to itself", archive + "standby_follow.go", "text = err.Error()", "", "SILENT"},
+		{"the standby keeps its problem to itself", archive + "standby_report.go", "problem = err.Error()", "", "SILENT"},
 		{"any point is final", shards, "o.Cluster != cluster && !o.Final", "false", "TWO"},
 		{"a former owner stays open", shards, "opened <= o.Since", "opened < 0", "DEPOSED|STALLED"},
 		{"the catalog names the owner", archive + "terms.go", "c.adopt(t)", "defer func(named string) { c.Cluster = named }(c.Cluster); c.adopt(t)", "STALLED"},

@@ -82,6 +82,8 @@ type Service struct {
 	confirmed atomic.Pointer[time.Time] // when the users were last known to be current; nil = never
 	left      atomic.Bool               // this node has left the cluster for good
 
+	fingerprints fingerprints
+
 	editing    *semaphore.Weighted // admits one edit at a time, and guards editFailed
 	editFailed bool
 

@@ -22,7 +22,7 @@
  * @typedef {{cluster: {name: string}, config: {num: number}, ctrler: Raft, groups: Group[],
  *   members: Member[], migrations: Move[], problems: string[], warnings: string[], plan: Step[],
  *   last_backup: string, rebalance_paused?: boolean, plan_bytes_left: number, plan_seconds_left?: number,
- *   caches?: Cache[], feeds?: Feed[], standby?: {point: string, lag_seconds: number, unconfirmed?: boolean}}} Status
+ *   caches?: Cache[], feeds?: Feed[], standby?: {point: string, lag_seconds: number, progress?: string, unconfirmed?: boolean}}} Status
  * @typedef {{db: number, size: number, used: number, volatile: boolean, evicted: number, hits: number,
  *   misses: number, incomplete?: boolean}} Cache
  * @typedef {{id: number, key: string, match: string[], stream_db: number, entries: number, resets: number,

@@ -30,7 +30,8 @@ type history struct {
 	Restore    string `json:"restore"`     // the backup whose marker may exist
 	Restored   string `json:"-"`           // only in news: the backup whose marker is gone
 
-	Points schedule `json:"points,omitzero"` // since cluster version 5
+	Points schedule  `json:"points,omitzero"` // since cluster version 5
+	Other  otherSite `json:"other,omitzero"`  // since cluster version 9
 
 	// Since cluster version 9: the restore bars clients' writes, except to keys that match these patterns.
 	Guarded  bool   `json:"guarded,omitempty"`
@@ -50,11 +51,15 @@ type schedule struct {
 
 	Problem  string `json:"problem,omitempty"`  // of a standby
 	Follower string `json:"follower,omitempty"` // that applies its points
+	Progress string `json:"progress,omitempty"`
 }
 
 // newsOf returns what a request to release a cut says of backups.
 func (s *Service) newsOf(c backup.Cut) (news history) {
 	now := s.cfg.Wall()
+	if c.OtherFileUsers != nil {
+		news.Other = otherSite{Told: max(now, s.known().Other.Told+1), FileUsers: fmt.Sprintf("%.1000s", *c.OtherFileUsers)}
+	}
 	if c.Saved {
 		news.LastBackup = min(c.Time, now)
 	}
@@ -65,6 +70,7 @@ func (s *Service) newsOf(c backup.Cut) (news history) {
 		news.Points.Follower = fmt.Sprintf("%.64s", c.Follower)
 		news.Points.Told = max(now, s.known().Points.Told+1)
 		news.Points.Problem = fmt.Sprintf("%.1000s", c.Problem)
+		news.Points.Progress = fmt.Sprintf("%.100s", c.Progress)
 		if c.NextWithin > 0 {
 			news.Points.Overdue = now + 1000*min(c.NextWithin, math.MaxInt32)
 		}
@@ -125,6 +131,9 @@ func (h *history) merge(news history) {
 	if news.Points.Told > h.Points.Told {
 		h.Points = news.Points
 	}
+	if news.Other.Told > h.Other.Told {
+		h.Other = news.Other
+	}
 	if news.Restore != "" {
 		h.Restore = news.Restore
 		h.Guarded = news.Guarded
@@ -176,7 +185,7 @@ func (s *Service) catchUp(ctx context.Context) bool {
 				s.learn(known)
 			}
 		}
-		s.learn(history{LastBackup: known.LastBackup, Points: known.Points})
+		s.learn(history{LastBackup: known.LastBackup, Points: known.Points, Other: known.Other})
 	}
 	return whole
 }
@@ -223,6 +232,9 @@ func (s *Service) Report(ctx context.Context) (lastBackup string, problems, warn
 	if known.Points.Overdue > 0 && now > known.Points.Overdue && !s.IsStandby() {
 		warnings = append(warnings, fmt.Sprintf("restore points have stopped: the last was saved %s ago; start `shardkv backup follow` or read its log, "+
 			"or if you have ended it for good, run `shardkv backup unfollow`", timespan.Format(time.Duration(now-known.Points.Told)*time.Millisecond)))
+	}
+	if s.usersDiffer() {
+		warnings = append(warnings, backup.TextUsersDiffer)
 	}
 	if known.LastBackup > 0 {
 		lastBackup = time.UnixMilli(known.LastBackup).UTC().Format(time.RFC3339)

@@ -166,7 +166,7 @@ func (s *Service) Release(ctx context.Context, c backup.Cut) (struct{}, error) {
 	if err := checkSources(c); err != nil {
 		return struct{}{}, err
 	}
-	if c.Saved || c.NextWithin != 0 {
+	if c.Saved || c.NextWithin != 0 || c.OtherFileUsers != nil {
 		s.announce(ctx, s.newsOf(c))
 	}
 	s.notify(ctx, release, c)

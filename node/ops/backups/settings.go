@@ -27,7 +27,7 @@ const (
 
 // settings returns this node's copies, so that backups go on while the ctrler is down.
 func (s *Service) settings(ctx context.Context) *backup.Settings {
-	saved := &backup.Settings{Cluster: s.cfg.Cluster(), Users: s.cfg.Users.Export(ctx)}
+	saved := &backup.Settings{Cluster: s.cfg.Cluster(), Users: s.cfg.Users.Export(ctx), FileUsers: s.fileUsers()}
 	if s.cfg.Peers.Table().Leaders[0] != "" {
 		fetching, cancel := context.WithTimeout(ctx, registryTimeout)
 		defer cancel()
@@ -45,6 +45,9 @@ func (s *Service) settings(ctx context.Context) *backup.Settings {
 // RestoreSettings stores saved settings, except those that could evict a key or bring back a deleted user.
 func (s *Service) RestoreSettings(ctx context.Context, by *acl.User, req backup.SettingsRequest) (answer backup.SettingsAnswer, err error) {
 	saved := req.Settings
+	if req.UsersOnly {
+		return s.replaceUsers(ctx, by, saved.Users)
+	}
 	if len(saved.Cluster) > maxClusterID {
 		return answer, api.Invalid("the saved cluster id has more than %d bytes", maxClusterID)
 	}

@@ -22,6 +22,8 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 		err = s.changeRoles(ctx, req)
 	case !s.cfg.Peers.Joined():
 		err = api.Unavailable("this node has not joined its cluster yet")
+	case req.Incoming > 0:
+		site.NoRoom = whyNoRoom(s.cfg.Peers.Table(), req.Incoming, req.Empty)
 	case req.Partial:
 		site.Only, site.Shards, err = s.readAnsweringRoles(ctx)
 	default:
@@ -33,6 +35,9 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 	site.Families = s.cfg.Peers.Config().Families
 	site.Follower = s.follower()
 	site.Followed = s.known().Points.Overdue > s.cfg.Wall()
+	site.FileUsers = s.fileUsers()
+	site.OtherFileUsers = s.known().Other.FileUsers
+	site.UsersDiffer = s.usersDiffer()
 	return site, err
 }
 

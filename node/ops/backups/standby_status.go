@@ -52,9 +52,10 @@ func (s *Service) Standby() *standby.Status {
 			"start `shardkv backup follow` or read its log, or if you know that the standby was not promoted, run `shardkv standby open`"}
 	}
 	heard, now := s.known().Points, s.cfg.Wall()
-	status := &standby.Status{Problem: heard.Problem}
+	status := &standby.Status{Problem: heard.Problem, Progress: heard.Progress}
 	if now > heard.Overdue {
 		status.Problem = "`shardkv backup follow` is not running here: start it, or read its log"
+		status.Progress = ""
 	}
 	if point > 0 {
 		status.Point = time.UnixMilli(point).UTC().Format("2006-01-02T15:04:05.000Z07:00")

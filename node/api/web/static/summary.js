@@ -14,6 +14,7 @@ export function setHealth(text, tone) {
 /** @param {Overview["status"]} status */
 function standbyText({ standby }) {
   if (!standby) return "";
+  if (standby.progress && !standby.point) return `standby, loading a point: ${standby.progress} · `;
   if (standby.unconfirmed) return "closed until backup follow confirms it · ";
   return standby.point ? `standby, ${Math.round(standby.lag_seconds)} s behind · ` : "standby without a whole point · ";
 }
