@@ -95,7 +95,12 @@ func readPrimary(ctx context.Context, node client) (primary, error) {
 }
 
 func (s survey) slotsHidden() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(s)), func(p primary) bool { return p.slotsHidden })
+	for _, p := range s { // A generic function would compile all methods of the client again.
+		if p.slotsHidden {
+			return true
+		}
+	}
+	return false
 }
 
 func countSlots(ranges string) (n int) {
