@@ -4,6 +4,7 @@ import (
 	"shardkv/internal/changes"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
+	"shardkv/internal/txn"
 )
 
 // ReportNewKeys has kv.EventNew emitted while wanted says so. It costs each SET a read, so
@@ -17,6 +18,15 @@ func (m *Machine) mayReplaceExpired(s shard.ID, at int64) bool {
 		latestHint += max(lockedRecheck, upkeepReminder)
 	}
 	return m.due[s] != 0 && m.due[s] <= latestHint
+}
+
+// decidedAt returns the log time that decides whether a transaction's write replaces an expired key.
+// A hold keeps the key from expiring, and may have ended since. A key that the transaction has found is alive.
+func (m *Machine) decidedAt(rec *txn.Record, op *txn.Op) int64 {
+	if op.Level > txn.Blind && op.Exists {
+		return 0
+	}
+	return m.txns.TimeFor(op.Key, rec.Owner, rec.Time)
 }
 
 // emitEvents reports the events of a write that was decided at a log time.

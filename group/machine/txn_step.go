@@ -133,7 +133,7 @@ func (m *Machine) applyOps(tx Tx, rec *txn.Record) {
 			if m.txns.LockedByOtherPart(&rec.Step, op.Key) {
 				w.Value.Bytes = max(w.Value.Bytes, renewBytes+1) // it may be that large until its last slice
 			}
-			m.emitEvents(tx, s, &w, rec.Time)
+			m.emitEvents(tx, s, &w, m.decidedAt(rec, op))
 			m.write(tx, s, w, rec.CollectionID(i))
 		}
 		if op.Watch != (txn.Token{}) {
