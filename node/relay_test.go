@@ -13,7 +13,9 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/feed"
+	"shardkv/internal/kv"
 	"shardkv/internal/tooling/testsize"
+	"shardkv/node/router"
 )
 
 // feedCluster has three groups of one node each. Its feeds go straight to the replicas.
@@ -189,41 +191,98 @@ func TestFeedStaysBoundedWhileItsStreamFails(t *testing.T) {
 }
 
 // Consumers that lock the stream without a pause must neither keep the relays out nor be kept out.
+// Their other key is in a slow group, so that their locks and reservations last.
 func TestFeedBesideScripts(t *testing.T) {
-	const consume = `local got = redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', 20, 'NOACK', 'STREAMS', KEYS[1], '>')
-		redis.call('XGROUP', 'CREATECONSUMER', KEYS[1], 'g', ARGV[1])
-		redis.call('XGROUP', 'DELCONSUMER', KEYS[1], 'g', ARGV[1])
-		return redis.call('INCRBY', KEYS[2], got and #got[1][2] or 0)`
-	for _, counter := range []string{"count@1", "count@2"} {
-		t.Run(counter, func(t *testing.T) {
-			withFeeds(t, func(c *feedCluster) {
-				key := c.create("changes@1", "k*", time.Hour, 1<<30)
-				c.want(c.nodes[0], "XGROUP CREATE changes@1 g $", "OK")
-				var consumed atomic.Int64
-				for i := range 6 {
-					client := c.client(c.nodes[i%3])
-					c.repeat(func(ctx context.Context) {
-						n, err := client.Eval(ctx, consume, []string{key, c.place(counter)}, i).Int64()
-						if err != nil && ctx.Err() == nil {
-							c.t.Errorf("consumer: %v", err)
-						}
-						consumed.Store(max(n, consumed.Load()))
-					})
+	const consume = `local got = redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', 50, 'NOACK', 'STREAMS', KEYS[1], '>')
+		redis.call('XGROUP', 'CREATECONSUMER', KEYS[1], 'g', 'idle')
+		redis.call('XGROUP', 'DELCONSUMER', KEYS[1], 'g', 'idle')
+		local n = got and #got[1][2] or 0
+		redis.call('INCRBY', KEYS[2], n)
+		return n`
+	withFeeds(t, func(c *feedCluster) {
+		key := c.create("changes@1", "k*", time.Hour, 1<<30)
+		c.want(c.nodes[0], "XGROUP CREATE changes@1 g $", "OK")
+		c.fault("slow", 3)
+		var consumed atomic.Int64
+		for i := range 6 {
+			client := c.client(c.nodes[i%3])
+			c.repeat(func(ctx context.Context) {
+				n, err := client.Eval(ctx, consume, []string{key, c.place(fmt.Sprint("count", i, "@3"))}).Int64()
+				if err != nil && ctx.Err() == nil {
+					c.t.Errorf("consumer: %v", err)
 				}
-				rounds := testsize.Pick(20, 100)
-				var lag int64
-				for range rounds {
-					pipeline(c.t, c.nodes[0], 10, "SET k# 1")
-					wake.Sleep(c.t.Context(), 30*time.Millisecond)
-					for _, n := range c.nodes {
-						lag = max(lag, c.figures(n, key).Lag)
-					}
-				}
-				await(c.t, "the consumers", func() bool { return consumed.Load() == int64(10*rounds) })
-				if c.t.Logf("lag %d ms", lag); lag > 250 {
-					c.t.Errorf("the feed has lagged by %d ms", lag)
-				}
+				consumed.Add(n)
 			})
-		})
-	}
+		}
+		rounds := testsize.Pick(100, 500)
+		var lag int64
+		for range rounds {
+			c.say(c.nodes[0], "SET k@1 1; SET k@2 1")
+			wake.Sleep(c.t.Context(), 30*time.Millisecond)
+			for _, n := range c.nodes {
+				lag = max(lag, c.figures(n, key).Lag)
+			}
+		}
+		c.t.Logf("the lag was %d ms, and the consumers have %d of %d entries", lag, consumed.Load(), 2*rounds)
+		if lag > 1000 || consumed.Load() < int64(rounds) {
+			c.t.Error("one side has starved")
+		}
+		await(c.t, "the consumers", func() bool { return consumed.Load() == int64(2*rounds) })
+	})
+}
+
+func TestSixteenFeedsOfKeysThatExpireTogether(t *testing.T) {
+	withFeeds(t, func(c *feedCluster) {
+		var streams []string
+		for i := range feed.MaxFeeds {
+			streams = append(streams, c.create(fmt.Sprint("changes", i, "@", 1+i%3), "*", time.Hour, 1<<30))
+		}
+		keys := testsize.Pick(1500, 50_000)
+		at := time.Now().Add(time.Minute)
+		wantPipeline(c.t, c.nodes[0], keys, fmt.Sprint("SET k# 1 PXAT ", at.UnixMilli()), "OK")
+		<-time.After(time.Until(at) + 30*time.Second)
+		for _, key := range streams {
+			c.drain(key)
+			var entries, resets int64
+			for _, n := range c.nodes {
+				entries += c.figures(n, key).Entries
+				resets += c.figures(n, key).Resets
+			}
+			if length := c.client(c.nodes[0]).XLen(c.t.Context(), key).Val(); length != entries || entries-resets != int64(3*keys) || resets > 3 {
+				c.t.Errorf("%s has %d entries, and counts %d with %d resets", key, length, entries, resets)
+			}
+		}
+	})
+}
+
+func TestFeedOfLargeWrites(t *testing.T) {
+	withFeeds(t, func(c *feedCluster) {
+		key, at := c.create("changes@1", "k*", time.Hour, 1<<30), "0"
+		c.read(key, &at)
+		client, long := c.client(c.nodes[0]), "k"+strings.Repeat("x", 30_000)
+		for _, script := range []struct {
+			key           string
+			calls, events int
+			last          string
+		}{
+			{"k", 20_000, 20_000, "incrby k"},
+			{"k", 70_000, kv.MaxEvents + 1, "reset lost"},
+			{long, 100, 100, "incrby " + long},
+		} {
+			if err := client.Eval(c.t.Context(), "for i = 1, ARGV[1] do redis.call('INCR', KEYS[1]) end return 1", []string{script.key}, script.calls).Err(); err != nil {
+				c.t.Fatal(err)
+			}
+			if got := c.read(key, &at); len(got) != script.events || got[len(got)-1] != script.last {
+				c.t.Errorf("%d calls give %d entries, up to %.20s", script.calls, len(got), got[len(got)-1])
+			}
+		}
+		conn := c.nodes[0].router.Conn()
+		defer conn.Close()
+		for i, index := range []string{"0", "1", "2"} {
+			conn.Do(c.t.Context(), []kv.Command{kv.LoadCommand(0, []byte("klist"), kv.List, 0, i == 0, [][][]byte{{[]byte("x"), []byte(index)}})}, router.Options{})
+		}
+		if got := c.read(key, &at); !slices.Equal(got, slices.Repeat([]string{"restore klist"}, 3)) {
+			c.t.Errorf("three pieces give %q", got)
+		}
+	})
 }

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -35,9 +34,7 @@ type feeds struct {
 
 	backlogs map[uint64]int64 // by feed, of the served shards; nil = to be summed up again
 	view     *FeedView        // nil once something changed
-
-	lastList    feed.List // see decodeList
-	lastEncoded []byte
+	loaded   feed.List        // the last that was read, which shards with its number share
 }
 
 type shardFeeds struct {
@@ -111,10 +108,12 @@ func (m *Machine) feedsChanged() {
 
 // EncodeFeeds makes the entry that gives the served shards a list, unless they have a newer one. It also
 // empties their stopped outboxes, and then removes or starts them. See FeedView.Wants.
-func EncodeFeeds(stamp int64, list feed.List) []byte { return list.Append(head(Feeds, stamp, 0)) }
+func EncodeFeeds(stamp int64, list feed.List, random uint16) []byte {
+	return binary.BigEndian.AppendUint16(list.Append(head(Feeds, stamp, 0)), random)
+}
 
 // setFeeds applies a Feeds entry. The lists go first, so that a long deletion does not delay them.
-func (m *Machine) setFeeds(tx Tx, list feed.List) migrate.Outcome {
+func (m *Machine) setFeeds(tx Tx, list feed.List, random uint16) migrate.Outcome {
 	if m.version < version.Feeds {
 		return migrate.Invalid
 	}
@@ -130,7 +129,7 @@ func (m *Machine) setFeeds(tx Tx, list feed.List) migrate.Outcome {
 	for s := range shard.ID(len(m.state.Shards)) {
 		for _, o := range slices.Clone(m.outboxes(s)) {
 			if m.state.Shards[s].Status.Serves() && m.unsettled(o) && budget > 0 {
-				budget = m.settle(tx, o, budget)
+				budget = m.settle(tx, o, random, budget)
 			}
 		}
 	}
@@ -173,7 +172,7 @@ func (m *Machine) unsettled(o *outbox) bool {
 }
 
 // settle continues with a stopped outbox, and returns what is left of a budget of rows.
-func (m *Machine) settle(tx Tx, o *outbox, budget int) int {
+func (m *Machine) settle(tx Tx, o *outbox, random uint16, budget int) int {
 	for o.Bytes() > 0 && budget > 0 {
 		budget -= 1 + int(m.dropBlock(tx, o)>>10)
 	}
@@ -182,7 +181,7 @@ func (m *Machine) settle(tx Tx, o *outbox, budget int) int {
 	case o.feed == nil:
 		m.removeOutbox(tx, o)
 	case !m.closed(o.shard):
-		o.Start(m.clock)
+		o.Start(m.clock, random)
 		m.outboxChanged(o)
 		m.addRecord(tx, o, feed.Start)
 	}
@@ -224,9 +223,12 @@ func (m *Machine) loadFeeds(r Reader, s shard.ID) error {
 	if !found {
 		return nil
 	}
-	sf := m.feedsOf(s)
-	var err error
-	sf.list, err = m.feeds.decodeList(encoded)
+	lr := wire.NewReader(encoded)
+	if list := feed.ReadList(lr); list.Num != m.feeds.loaded.Num {
+		m.feeds.loaded = list
+	}
+	sf, err := m.feedsOf(s), lr.Close()
+	sf.list = m.feeds.loaded
 	prefix := append(row[:prefixLen:prefixLen], outboxRow)
 	r.Scan(prefix, prefix, func(_, value []byte) bool {
 		vr := wire.NewReader(value)
@@ -246,18 +248,4 @@ func (m *Machine) loadFeeds(r Reader, s shard.ID) error {
 		return unknownRow(row, err)
 	}
 	return nil
-}
-
-// decodeList lets the shards share one list in memory.
-func (f *feeds) decodeList(encoded []byte) (feed.List, error) {
-	if !bytes.Equal(encoded, f.lastEncoded) {
-		r := wire.NewReader(encoded)
-		list := feed.ReadList(r)
-		if err := r.Close(); err != nil {
-			return feed.List{}, err
-		}
-		f.lastList = list
-		f.lastEncoded = bytes.Clone(encoded)
-	}
-	return f.lastList, nil
 }

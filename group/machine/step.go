@@ -92,7 +92,7 @@ func (m *Machine) Apply(tx Tx, entry []byte) (Result, error) {
 	case Evict:
 		m.evict(tx, d.eviction, &res)
 	case Feeds:
-		res.Outcome = m.setFeeds(tx, d.feeds)
+		res.Outcome = m.setFeeds(tx, d.feeds, d.random)
 	case Relayed:
 		res.Outcome = m.trimOutboxes(tx, d.marks)
 	case Track:
@@ -133,6 +133,7 @@ type decoded struct {
 	caches   settings.Caches
 	eviction eviction
 	feeds    feed.List
+	random   uint16
 	marks    feed.Delivery
 }
 
@@ -183,6 +184,7 @@ func (m *Machine) decode(kind Kind, r *wire.Reader) (d decoded) {
 		d.eviction = readEviction(r)
 	case Feeds:
 		d.feeds = feed.ReadList(r)
+		d.random = r.Uint16()
 	case Relayed:
 		d.marks = feed.ReadDelivery(r, len(m.state.Shards))
 	case Track, Cutover:

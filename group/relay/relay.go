@@ -6,6 +6,7 @@ package relay
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -103,7 +104,7 @@ func (r *Relay) Run(ctx context.Context) {
 		list := r.startWorkers(ctx, view, &workers)
 		wanted := view.Feeds().Wants(list)
 		if wanted && view.Version() >= version.Feeds {
-			_ = r.replica.Log(ctx, func(stamp int64) []byte { return machine.EncodeFeeds(stamp, list) }) // or in the next round
+			_ = r.replica.Log(ctx, func(stamp int64) []byte { return machine.EncodeFeeds(stamp, list, rand.N[uint16](math.MaxUint16)) }) // or in the next round
 		}
 		bound := time.Hour
 		if wanted || len(list.Feeds) > 0 {

@@ -19,7 +19,8 @@ const (
 type Outbox struct {
 	ID    uint64 // of the feed
 	State State
-	// Epoch rises with each start. It follows log time, and so exceeds that of an outbox that was lost.
+	// Epoch rises with each start. It follows log time, so as a rule it exceeds that of an outbox
+	// that was lost. Its random low bits keep the two apart even if log time was lost too.
 	Epoch uint64
 	// First and Next are offsets, in bytes: that of the oldest block, and that which the next will get.
 	First, Next uint64
@@ -29,9 +30,9 @@ type Outbox struct {
 func (o *Outbox) Bytes() int64 { return int64(o.Next - o.First) }
 
 // Start begins an epoch of an empty outbox. The entry Start must be its first record.
-func (o *Outbox) Start(now int64) {
+func (o *Outbox) Start(now int64, random uint16) {
 	o.State = Starting
-	o.Epoch = max(o.Epoch+1, uint64(now))
+	o.Epoch = max(o.Epoch>>16+1, uint64(now))<<16 | uint64(random)
 }
 
 // Confirm takes the stream's mark, which may be of any age, and returns the offset below which the

@@ -16,10 +16,11 @@ type oracle struct {
 	versions map[kv.Key]int // count writes and expiries
 	byID     map[txn.ID]*operation
 	open     map[*operation]bool
+	events   map[kv.Key][]kv.Event // 0 for a key that a flush has taken
 }
 
 func newOracle() oracle {
-	return oracle{keys: kv.NewOverlay(nil), versions: map[kv.Key]int{}, byID: map[txn.ID]*operation{}, open: map[*operation]bool{}}
+	return oracle{keys: kv.NewOverlay(nil), versions: map[kv.Key]int{}, byID: map[txn.ID]*operation{}, open: map[*operation]bool{}, events: map[kv.Key][]kv.Event{}}
 }
 
 // operation is an attempt or a plain write.
@@ -70,7 +71,12 @@ func (o *oracle) run(op *operation, skip bool, now int64) (replies []byte, write
 func (o *oracle) apply(writes ...kv.Write) {
 	o.keys.Apply(writes)
 	for _, w := range writes {
-		o.versions[kv.Key{DB: w.DB, Name: string(w.Key)}]++
+		key := kv.Key{DB: w.DB, Name: string(w.Key)}
+		o.versions[key]++
+		o.events[key] = append(o.events[key], w.Events...)
+		if w.Delete && len(w.Events) == 0 {
+			o.events[key] = append(o.events[key], 0)
+		}
 	}
 	for op := range o.open {
 		o.sample(op)
@@ -157,7 +163,7 @@ func (w *world) changed() {
 		case w.lockedByUndecided(g, kv.Key{Name: name}, v):
 			w.reached["locked key expired"]++
 		default:
-			w.oracle.apply(kv.Write{Key: []byte(name), Delete: true})
+			w.oracle.apply(kv.Write{Key: []byte(name), Delete: true, Events: []kv.Event{kv.EventExpired}})
 		}
 	}
 }
