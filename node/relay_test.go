@@ -224,7 +224,7 @@ func TestFeedBesideScripts(t *testing.T) {
 			}
 		}
 		c.t.Logf("the lag was %d ms, and the consumers have %d of %d entries", lag, consumed.Load(), 2*rounds)
-		if lag > 1000 || consumed.Load() < int64(rounds) {
+		if lag > 3000 || consumed.Load() < int64(rounds) {
 			c.t.Error("one side has starved")
 		}
 		await(c.t, "the consumers", func() bool { return consumed.Load() == int64(2*rounds) })

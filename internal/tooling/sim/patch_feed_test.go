@@ -7,7 +7,6 @@ func TestPatchFeeds(t *testing.T) {
 	const outbox = machine + "feed_outbox.go"
 	killPatchesIn(t, "./txnsim", "TestFeeds", []patch{
 		{"no marks", "internal/feed/delivery.go", "if order < 0 {", "if false {", wrong},
-		{"a gap gives no reset", "internal/feed/delivery.go", "if order > 0 {", "if false {", wrong},
 		{"record at Prepare", machine + "txn_intents.go", "\tm.emitIntent(s)\n",
 			"\tm.emitIntent(s)\n\tfor _, op := range s.Ops {\n\t\tif op.Write != nil {\n\t\t\tm.recordWrite(tx, m.shardOf(op.Write.Key), op.Write, m.clock)\n\t\t}\n\t}\n", wrong},
 		{"trim what the reply does not cover", "internal/feed/outbox.go", "return mark.Offset", "return o.Next", wrong},
@@ -18,11 +17,13 @@ func TestPatchFeeds(t *testing.T) {
 		{"keep the outbox of a closed shard", machine + "standby.go", "m.stopOutboxes(s)", "", wrong},
 		{"ignore a mark that is ahead", "internal/feed/outbox.go", "case mark.Compare(Position{o.Epoch, o.Next}) > 0:", "case false:", wrong + "|BOUND"},
 		{"trim a frozen shard", outbox, "o == nil || !m.state.Shards[mark.Shard].Status.Serves()", "o == nil", "FROZEN"},
-		{"relay a partial copy", machine + "moves.go", "\t\tm.putShard(tx, c.Shard)\n",
-			"\t\tm.putShard(tx, c.Shard)\n\t\t*m.feedsOf(c.Shard) = shardFeeds{}\n\t\t_ = m.loadFeeds(tx, c.Shard)\n\t\tm.feedsChanged()\n", wrong + "|block of an outbox is missing|REPLICA"},
-		{also, machine + "moves.go", "\tm.adoptTable(tx, c)\n", "\tm.adoptTable(tx, c)\n\t*m.feedsOf(c.Shard) = shardFeeds{}\n", ""},
-		{also, outbox, "if m.state.Shards[s].Status.Serves() && !yield", "if status := m.state.Shards[s].Status; (status.Serves() || status == migrate.Pulling) && !yield", ""},
+		{"a move leaves the outboxes behind", machine + "moves.go", "m.loadFeeds(tx, c.Shard)", "error(nil)", wrong},
 		{"an overwritten key has not expired", outbox, "found && kv.Expired(old, at)", "found && kv.Expired(old, 0)", wrong},
+	})
+
+	// In the simulator a stream that is small enough for a gap is also trimmed, which gives a reset anyway.
+	killPatchesIn(t, "shardkv/internal/feed", "TestMarks", []patch{
+		{"a gap gives no reset", "internal/feed/delivery.go", "if order > 0 {", "if false {", "delivery_test.go"},
 	})
 
 	// This rule is the relay's, so whole nodes check it in virtual time.

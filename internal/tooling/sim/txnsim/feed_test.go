@@ -28,10 +28,20 @@ func TestFeeds(t *testing.T) {
 	}
 	explore(t, allSeeds(t), want, func(seed uint64, reached map[string]int) {
 		w := newFeedWorld(newWorldAt(t, seed, reached, version.Latest))
-		for range steps {
-			w.feedStep()
+		const phases = 5 // Each ends with all checks, since a later reset would hide a missing event.
+		for range phases {
+			faults := w.faults
+			w.streamDown = w.rough && w.chance(40)
+			for range steps / phases {
+				w.feedStep()
+			}
+			if w.lossy {
+				w.loseWhatWasRead()
+			}
+			w.settleFeed()
+			w.faults = faults
 		}
-		w.settleFeed()
+		w.dropFeed()
 	})
 }
 
@@ -44,12 +54,13 @@ var (
 
 type feedWorld struct {
 	*world
-	rough    bool
-	lists    []feed.List
-	observer observer
-	readers  []*reader
-	frozen   map[frozenCopy]string
-	lossFrom [groups]int // the entries of each log that a recovery keeps at least
+	rough      bool
+	streamDown bool // no delivery arrives, so outboxes overflow
+	lists      []feed.List
+	observer   observer
+	readers    []*reader
+	frozen     map[frozenCopy]string
+	lossFrom   [groups]int // the entries of each log that a recovery keeps at least
 }
 
 func newFeedWorld(base *world) *feedWorld {
@@ -79,9 +90,8 @@ func (w *feedWorld) feedStep() {
 	} else if len(w.processes) < 4 {
 		w.spawn(pick(w.world, (*process).client, (*process).client, (*process).spanningBatches, (*process).wideBatches))
 	}
-	streamDown := w.rough && w.now/turn/300%2 == 1 // so that outboxes overflow
 	switch g, n := pick(w.world, w.groups...), w.rng.IntN(100); {
-	case n < 12 && !streamDown:
+	case n < 12 && !w.streamDown:
 		w.relay(g)
 	case n < 16:
 		w.logFeeds(g, pick(w.world, w.newest(), pick(w.world, w.lists...)))
@@ -89,9 +99,9 @@ func (w *feedWorld) feedStep() {
 		pick(w.world, w.readers...).step(w)
 	case n < 25:
 		w.move()
-	case n < 26 && w.rough:
+	case n < 26 && w.rough && w.seed%2 == 0:
 		w.disturb()
-	case n < 28 && w.lossy:
+	case n < 28 && w.lossy && w.seed%4 < 2:
 		w.lose(g)
 	case n < 40 && w.lossy:
 		w.run(command(w.changeLine()))
@@ -243,6 +253,25 @@ func (w *feedWorld) keepLogs() {
 	}
 }
 
+// loseWhatWasRead lets the readers copy the last writes, and then has a loss.
+func (w *feedWorld) loseWhatWasRead() {
+	w.settleFeed()
+	kept := w.lossFrom
+	for _, key := range counters {
+		w.run(command("SET", key, w.rng.Uint32()))
+	}
+	w.settleFeed()
+	if key := []byte(pick(w.world, counters...)); w.chance(30) { // A start is lost too, whose mark the stream has.
+		w.promote(key)
+		w.settleFeed()
+		g := w.serving(shard.Of(key, shards))
+		w.recoverFrom(g, kept[g.gid-1])
+		return
+	}
+	w.lossFrom = kept
+	w.lose(pick(w.world, w.groups...))
+}
+
 // lose changes keys without events: a group is recovered, a shard starts empty, or one is closed and applies a point.
 func (w *feedWorld) lose(g *group) {
 	config, s := w.configs[len(w.configs)-1], shard.ID(w.rng.IntN(shards))
@@ -254,32 +283,41 @@ func (w *feedWorld) lose(g *group) {
 		w.keepLogs()
 		return
 	}
-	var latest int64
-	for _, g := range w.groups {
-		latest = max(latest, g.leader.Clock())
-	}
 	switch w.rng.IntN(6) {
 	case 0:
 		w.reached["abandonment"]++
 		w.assign(s, g)
 		for _, g := range w.groups {
-			g.commit(machine.EncodeRepair(latest+1, migrate.Order{Kind: migrate.Pause, Num: config.Num}))
+			g.commit(machine.EncodeRepair(w.latestClock()+1, migrate.Order{Kind: migrate.Pause, Num: config.Num}))
 			g.commit(machine.EncodeRepair(0, migrate.Order{Kind: migrate.Reset, Config: w.configs[len(w.configs)-1]}))
 		}
 		w.keepLogs()
 	case 1:
 		w.promote([]byte(pick(w.world, counters...)))
 	default:
-		w.reached["recovery"]++
-		g.truncate(max(len(g.log)-w.rng.IntN(40), w.lossFrom[g.gid-1]))
-		generation := w.rng.Uint64()
-		g.commit(machine.EncodeRecovered(generation))
-		if g.gid != config.Owners[shard.Of(streamKey, shards)] {
-			latest = 0 // The IDs of a stream need log time to go on, but an outbox does not.
-		}
-		g.commit(machine.EncodeRepair(latest+1, migrate.Order{Kind: migrate.Verify, Generation: generation, Num: config.Num, Changed: make([]uint64, shards)}))
-		w.lossFrom[g.gid-1] = len(g.log)
+		w.recoverFrom(g, max(len(g.log)-w.rng.IntN(40), w.lossFrom[g.gid-1]))
 	}
+}
+
+func (w *feedWorld) latestClock() (latest int64) {
+	for _, g := range w.groups {
+		latest = max(latest, g.leader.Clock())
+	}
+	return latest
+}
+
+// recoverFrom recovers a group from the first entries of its log.
+func (w *feedWorld) recoverFrom(g *group, entries int) {
+	w.reached["recovery"]++
+	config, generation := w.configs[len(w.configs)-1], w.rng.Uint64()
+	var stamp int64
+	if g.gid == config.Owners[shard.Of(streamKey, shards)] { // The IDs of a stream need log time to go on, but an outbox does not.
+		stamp = w.latestClock() + 1
+	}
+	g.truncate(entries)
+	g.commit(machine.EncodeRecovered(generation))
+	g.commit(machine.EncodeRepair(stamp, migrate.Order{Kind: migrate.Verify, Generation: generation, Num: config.Num, Changed: make([]uint64, shards)}))
+	w.lossFrom[g.gid-1] = len(g.log)
 }
 
 func (w *feedWorld) promote(key []byte) {
@@ -320,9 +358,11 @@ func (w *feedWorld) settleFeed() {
 		}
 		w.processes, w.faults = nil, 0
 		w.finishMoves()
+		w.keepLogs()
 		w.recoverAll()
 	} else {
 		w.settle()
+		w.late = nil
 	}
 	for range 2 { // The second round is for an expiry that the stream's key has got.
 		for _, g := range w.groups {
@@ -338,6 +378,10 @@ func (w *feedWorld) settleFeed() {
 		r.checkCopy(w)
 	}
 	w.checkNoRows("b")
+}
+
+func (w *feedWorld) dropFeed() {
+	w.faults = 0
 	w.lists = append(w.lists, w.newest().Without(streamKey, 0))
 	w.drain()
 	w.checkNoRows("bomt")
