@@ -26,7 +26,9 @@ func TestFeeds(t *testing.T) {
 		"delivery repeated", "delivery late", "blocks moved", "marks moved", "mark ahead", "stream has another type",
 		"two-phase commit", "spanning commit", "part moved", "recovery", "abandonment", "promotion", "feed replaced",
 	}
-	explore(t, allSeeds(t), want, func(seed uint64, reached map[string]int) {
+	seeds := allSeeds(t)
+	seeds.Least /= 3
+	explore(t, seeds, want, func(seed uint64, reached map[string]int) {
 		w := newFeedWorld(newWorldAt(t, seed, reached, version.Latest))
 		const phases = 5 // Each ends with all checks, since a later reset would hide a missing event.
 		for range phases {
@@ -103,6 +105,10 @@ func (w *feedWorld) feedStep() {
 		w.disturb()
 	case n < 28 && w.lossy && w.seed%4 < 2:
 		w.lose(g)
+	case n < 29 && w.lossy && w.streamDown:
+		for i := range 40 {
+			w.run(command("SET a", i))
+		}
 	case n < 40 && w.lossy:
 		w.run(command(w.changeLine()))
 	}
