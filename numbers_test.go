@@ -108,7 +108,7 @@ var formats = []struct{ label, dir, pattern string }{
 	{"hll", "internal/kv/hll", `\.maxSparseSize$`},
 	{"list", "internal/kv/list", `\.(manyRemovals|maxDenseLeaves)$`},
 	{"rank", "internal/kv/rank", `\.(MaxLeaf|MaxUnindexed|maxNodeBytes|minFanout)$`},
-	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes|removedDeliveries|feedTrims)$`},
+	{"stream", "internal/kv/stream", `\.(entryFraming|nodeEntries|nodeBytes|removedDeliveries|feedTrim\w+)$`},
 	{"zset", "internal/kv/zset", `\.(maxSortedPrefix|gapSampling|minGapKey|maxGaps)$`},
 	{"machine", "group/machine", `\.((cache|flush|cleanup|minCleanup)Rows|flushWait\w*|countLease|upkeepReminder|(inline|renew)\w+|wide\w+Bytes|Max\w+PerTick|exactHint|farHint|hintSample|sweepDelay|recordPiece|\w+Recheck)$`},
 	{"machine", "group/machine", `\.((p|maxP)ackedBytes|manyElements|fewWrites|feedRows|recordBytes|marksPerPage|markLen|closedClock|heldExpiry)$`},

@@ -25,11 +25,11 @@ var (
 // streamTotals is what the stream's shard keeps of a feed beside the marks. Both outlast the stream.
 type streamTotals struct {
 	entries, resets int64
-	lastID          []byte // see stream.FeedCommand
+	state           []byte // see stream.FeedCommand
 }
 
 func (t streamTotals) append(b []byte) []byte {
-	return wire.AppendBytes(wire.AppendUvarints(b, uint64(t.entries), uint64(t.resets)), t.lastID)
+	return wire.AppendBytes(wire.AppendUvarints(b, uint64(t.entries), uint64(t.resets)), t.state)
 }
 
 func readTotals(r *wire.Reader) streamTotals {
@@ -78,7 +78,7 @@ func (k marks) store(tx Tx) {
 }
 
 // deliver executes a command of a relay in the stream's shard. It stores the marks, and returns the writes
-// that must go with them. kv.OpFeed is answered with the marks, and kv.OpTrimFeed with 0 once it is done.
+// that must go with them. kv.OpFeed is answered with the marks, and kv.OpTrimFeed as a stream.FeedCommand.
 func (m *Machine) deliver(tx Tx, s shard.ID, env kv.Env, c kv.Command) (kv.Reply, []kv.Write) {
 	r := wire.NewReader(c.Args[1])
 	d := feed.ReadDelivery(r, len(m.state.Shards))
@@ -103,14 +103,14 @@ func (m *Machine) deliver(tx Tx, s shard.ID, env kv.Env, c kv.Command) (kv.Reply
 	entries, resets := feed.MergeResets(entries)
 	row := m.feedPlace(s, totalsRow, d.ID)
 	totals := getTotals(tx, row)
-	write := stream.FeedCommand(o.feed, totals.lastID, entries)
+	write := stream.FeedCommand(o.feed, totals.state, entries)
 	write.Large = c.Large
 	reply, writes := env.Exec(&m.reads, write)
 	switch {
 	case reply.Kind == kv.Error:
 		return reply, nil
 	case c.Op == kv.OpTrimFeed:
-		return reply.Items[1], writes
+		return reply, writes
 	}
 	k.store(tx)
 	tx.Put(row, streamTotals{totals.entries + int64(len(entries)), totals.resets + resets, reply.Items[0].Data}.append(nil))

@@ -78,7 +78,7 @@ func (v *View) block(r Reader, o *pendingOutbox, offset uint64) feed.Block {
 }
 
 // Delivery returns the command that takes the oldest blocks of a feed to its stream, and says whether others
-// are left. It begins with the outbox that any number chooses. EncodeRelayed takes the command's reply.
+// are left. A random begin gives all outboxes their turn. EncodeRelayed takes the command's reply.
 func (v *View) Delivery(r Reader, f *feed.Feed, begin int) (_ kv.Command, more bool) {
 	d, pending, weight := feed.Delivery{ID: f.ID}, v.feeds.pending, 0
 	var entries []feed.Entry
@@ -110,7 +110,7 @@ func TrimFeedCommand(f *feed.Feed) kv.Command {
 	return kv.Command{Op: kv.OpTrimFeed, DB: f.StreamDB, Args: [][]byte{f.Key, feed.Delivery{ID: f.ID}.Append(nil)}}
 }
 
-// FeedReport returns all of a report that is replicated. now is the leader's log time.
+// FeedReport returns a report without the relay's errors. now is the leader's log time.
 func (v *View) FeedReport(r Reader, now int64) feed.Report {
 	report := feed.Report{Num: v.feeds.num}
 	for s, h := range v.shards {

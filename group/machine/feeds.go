@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -34,7 +35,7 @@ type feeds struct {
 
 	backlogs map[uint64]int64 // by feed, of the served shards; nil = to be summed up again
 	view     *FeedView        // nil once something changed
-	loaded   feed.List        // the last that was read, which shards with its number share
+	loaded   feed.List        // the last that was read, which shards with the same list share
 }
 
 type shardFeeds struct {
@@ -224,7 +225,7 @@ func (m *Machine) loadFeeds(r Reader, s shard.ID) error {
 		return nil
 	}
 	lr := wire.NewReader(encoded)
-	if list := feed.ReadList(lr); list.Num != m.feeds.loaded.Num {
+	if list := feed.ReadList(lr); !bytes.Equal(encoded, m.feeds.loaded.Append(nil)) {
 		m.feeds.loaded = list
 	}
 	sf, err := m.feedsOf(s), lr.Close()

@@ -39,7 +39,7 @@ type Replica interface {
 	Log(ctx context.Context, encode func(stamp int64) []byte) error
 }
 
-// DeliverFunc executes a command in a shard of any group, and repeats it while it is answered with a number other than 0.
+// DeliverFunc executes a command in a shard of any group. An error reply becomes the error.
 type DeliverFunc func(context.Context, kv.Command, shard.ID) (kv.Reply, error)
 
 // Relay belongs to one replica. It is safe for concurrent use.
@@ -104,7 +104,7 @@ func (r *Relay) Run(ctx context.Context) {
 		list := r.startWorkers(ctx, view, &workers)
 		wanted := view.Feeds().Wants(list)
 		if wanted && view.Version() >= version.Feeds {
-			_ = r.replica.Log(ctx, func(stamp int64) []byte { return machine.EncodeFeeds(stamp, list, rand.N[uint16](math.MaxUint16)) }) // or in the next round
+			_ = r.replica.Log(ctx, func(stamp int64) []byte { return machine.EncodeFeeds(stamp, list, rand.N[uint16](math.MaxUint16)) }) // The next round tries again.
 		}
 		bound := time.Hour
 		if wanted || len(list.Feeds) > 0 {
@@ -141,12 +141,14 @@ func (r *Relay) startWorkers(ctx context.Context, view *machine.View, workers *s
 	return r.offered
 }
 
-// work trims a feed's stream, which is in shard s, or else sends it one delivery after another while they are full.
+// work trims a feed's stream once if that is due, and then sends deliveries to its shard s while they are full.
 func (r *Relay) work(ctx context.Context, f *feed.Feed, s shard.ID, p *progress, trims bool) {
 	var err error
 	if trims {
-		_, _ = r.deliver(ctx, machine.TrimFeedCommand(f), s) // or the next time
-		r.update(func() { p.trimmed = time.Now() })
+		reply, _ := r.deliver(ctx, machine.TrimFeedCommand(f), s) // A failure waits for the next pause.
+		if len(reply.Items) < 2 || reply.Items[1].Int == 0 {
+			r.update(func() { p.trimmed = time.Now() })
+		}
 	}
 	for more := true; more && err == nil && r.published.Load().View.Feeds().HasBlocks(f.ID); {
 		more, err = r.relay(ctx, f, s)

@@ -172,7 +172,7 @@ func (s *Stage) load() Reply {
 	if !expired {
 		c.loadItems(itemCodecs[t], s.Args[2:], maxPart)
 	}
-	if !first && !expired && c.dirty && s.Version >= version.Feeds { // or a feed's reader could keep half of the key
+	if !first && !expired && c.dirty && s.Version >= version.Feeds { // Without an event, a feed's reader could keep half of the key.
 		c.Notify(EventPiece)
 	}
 	return ReplyOK

@@ -9,9 +9,14 @@ import (
 	"shardkv/internal/wire"
 )
 
-// feedTrims is how many old entries a command may remove beside one for each that it adds.
-// It is part of the log's format.
-const feedTrims = 4096
+// A command removes up to feedTrims old entries beside one for each that it adds, and about
+// feedTrimBytes. These are part of the log's format.
+const (
+	feedTrims     = 4096
+	feedTrimBytes = 1 << 20
+)
+
+var startItem = feedItem(feed.Start)
 
 // FeedCommands are sent by the relays of feeds. Package machine executes them as a FeedCommand.
 var FeedCommands = []kv.Spec{
@@ -22,10 +27,10 @@ var FeedCommands = []kv.Spec{
 }
 
 // FeedCommand returns the command that adds entries to the stream of a feed, and removes those that
-// exceed its limits. Its reply is the last ID, and 1 if more must be removed or else 0.
-// lastID is from the previous reply. New IDs exceed it even if the stream was deleted meanwhile.
-func FeedCommand(f *feed.Feed, lastID []byte, entries []feed.Entry) kv.Command {
-	args := append(make([][]byte, 0, 2+len(entries)), f.Key, append(wire.AppendUvarints(nil, uint64(f.Keep), uint64(f.Size)), lastID...))
+// exceed its limits. Its reply is a state for the next command, and 1 if more must be removed or else 0.
+// The state has the size of the longest entry, and the last ID, which new ones exceed even if the stream was deleted.
+func FeedCommand(f *feed.Feed, state []byte, entries []feed.Entry) kv.Command {
+	args := append(make([][]byte, 0, 2+len(entries)), f.Key, append(wire.AppendUvarints(nil, uint64(f.Keep), uint64(f.Size)), state...))
 	for _, e := range entries {
 		args = append(args, feedItem(e))
 	}
@@ -45,14 +50,20 @@ func feedItem(e feed.Entry) []byte {
 func appendToFeed(s *kv.Stage) kv.Reply {
 	x := openStream(s, s.Args[0])
 	r := wire.NewReader(s.Args[1])
-	keep, size := r.Uvarint(), int64(r.Uvarint())
+	keep, size, longest := r.Uvarint(), int64(r.Uvarint()), r.Uvarint()
 	last, now, items := laterID(x.last, idOf(r.Rest())), uint64(s.ToWall(s.Now)), s.Args[2:]
+	old := x.Len
 	for _, item := range items {
-		if last == maxID {
+		if last.ms == maxID.ms {
 			return s.Fail("ERR the stream has exhausted the last possible ID: drop the feed, and delete the stream")
 		}
-		last = laterID(streamID{ms: now}, last.next())
+		next := last.next()
+		if bytes.Equal(item, startItem) { // A reader may have later IDs of the same ms, from entries that were lost.
+			next = streamID{ms: last.ms + 1}
+		}
+		last = laterID(streamID{ms: now}, next)
 		x.insertEntry(last, item)
+		longest = max(longest, uint64(1+idLen+len(item)))
 	}
 	if len(items) > 0 {
 		x.last = last
@@ -60,26 +71,30 @@ func appendToFeed(s *kv.Stage) kv.Reply {
 		x.save()
 		x.Notify(kv.EventXAdd)
 	}
-	most := int64(feedTrims + len(items))
+	used := x.Bytes
+	if x.groups > 0 || x.HasDiscarded() { // Bytes counts their rows too, which to trim entries would not free.
+		used = min(used, x.Len*int64(longest))
+	}
 	var more int64
-	if x.retain(now-min(keep, now), size, most) == most {
+	if x.retain(now-min(keep, now), used-size, old, feedTrims+int64(len(items))) {
 		more = 1
 	}
-	return kv.ArrayOf(kv.BulkReply(last.sub()), kv.IntReply(more))
+	return kv.ArrayOf(kv.BulkReply(last.sub(wire.AppendUvarints(nil, longest)...)), kv.IntReply(more))
 }
 
-// retain takes up to so many entries that are older than a time or exceed a size, and counts them.
+// retain takes those of the first old entries that are older than a time or make up an excess of bytes.
 // The newest of them becomes a reset, which only readers that are behind it will see.
-func (x *stream) retain(since uint64, size, most int64) (taken int64) {
+// It says whether it has stopped at most entries, or at feedTrimBytes.
+func (x *stream) retain(since uint64, excess, old, most int64) (more bool) {
 	x.Stage.Trims()
-	excess := x.Bytes - size
-	if x.HasDiscarded() { // Bytes counts those rows until upkeep has deleted them.
-		excess = 0
-	}
 	var newest streamID
 	var value []byte
-	x.entries(minID, maxID, kv.Left, most, func(id streamID, next []byte) bool {
+	var taken, read int64
+	x.entries(minID, maxID, kv.Left, min(old, most+1), func(id streamID, next []byte) bool {
 		if id.ms >= since && excess <= 0 {
+			return false
+		}
+		if more = taken == most || read >= feedTrimBytes; more {
 			return false
 		}
 		if taken > 0 {
@@ -89,16 +104,17 @@ func (x *stream) retain(since uint64, size, most int64) (taken int64) {
 		newest = id
 		value = append(value[:0], next...)
 		taken++
+		read += int64(len(next))
 		return true
 	})
 	reset := feedItem(feed.Trimmed)
 	if taken == 0 || taken == 1 && bytes.Equal(value, reset) {
-		return taken
+		return more
 	}
 	x.Update(newest.sub(streamEntryRow), value, reset)
 	x.Len -= taken - 1
 	x.first = newest
 	x.save()
 	x.Notify(kv.EventXTrim)
-	return taken
+	return more
 }
