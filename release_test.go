@@ -16,7 +16,7 @@ import (
 
 // A format may change until it is released, so .ci/run runs these tests only once a commit names the next release.
 
-const howToPin = "see docs/testing.md#pin-the-formats"
+const howToPin = "see CONTRIBUTING.md#pin-the-formats"
 
 func TestPinnedNumbers(t *testing.T) {
 	text, err := os.ReadFile("testdata/numbers.golden")
