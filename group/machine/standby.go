@@ -41,12 +41,8 @@ func (m *Machine) changeRole(tx Tx, s shard.ID, c kv.Command) kv.Reply {
 	if m.role(s).Term != change.Term {
 		return replyStaleTerm
 	}
-	empty := change.Empty
-	if !answersRepeats(m.role(s), m.version) && change.Next.Role == standby.Standby { // Its lost writes are given up.
-		empty.Add(kv.FunctionDB)
-	}
-	if empty != (kv.DBSet{}) {
-		if answer := m.flush(tx, s, empty); answer != kv.FlushDone {
+	if change.Empty != (kv.DBSet{}) {
+		if answer := m.flush(tx, s, change.Empty); answer != kv.FlushDone {
 			return kv.IntReply(answer)
 		}
 	}
@@ -73,9 +69,15 @@ func (m *Machine) setRole(s shard.ID, next standby.State) {
 }
 
 // answersRepeats says whether a closed shard gives a repeated ONCE its stored reply, so that its client need not
-// go to the other site. A deposed shard does not, since that site may lack the write.
+// go to the other site. It does only if a point has the write, or the final one will.
 func answersRepeats(role *standby.State, v version.Cluster) bool {
-	return role.Role != standby.Deposed || v < version.ReplacedRecords
+	switch role.Role {
+	case standby.Demoted:
+		return true
+	case standby.Standby, standby.Promoting:
+		return role.Point.Number > 0 || v < version.ReplacedRecords
+	}
+	return v < version.ReplacedRecords
 }
 
 // refusal returns the reply to a command that the role of its shard does not allow.

@@ -18,7 +18,8 @@ func TrimRecords(view *machine.View, rows machine.Reader, batches []machine.Batc
 				c.Once.Brief = view.Version() >= version.BriefRecords
 			}
 		}
-		if b.Step != nil && b.Step.Part == 0 && slices.ContainsFunc(b.Step.Ops, writesRecord) {
+		// Only a Commit without participants shows all that its transaction frees. The sender judges the others.
+		if s := b.Step; s != nil && s.Kind == txn.Commit && len(s.Participants) == 0 && slices.ContainsFunc(s.Ops, writesRecord) {
 			trimStep(view, rows, b.Step)
 		}
 	}
@@ -26,7 +27,6 @@ func TrimRecords(view *machine.View, rows machine.Reader, batches []machine.Batc
 
 func writesRecord(op txn.Op) bool { return op.Write != nil && op.Key.IsRecord() }
 
-// trimStep counts only what a transaction frees in this group.
 func trimStep(view *machine.View, rows machine.Reader, step *txn.Step) {
 	if view.Config().Num == 0 { // The step will be refused.
 		return

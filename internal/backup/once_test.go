@@ -75,24 +75,22 @@ func TestNewCopyReplacesRecordsOfOnce(t *testing.T) {
 	}
 }
 
-func TestDeposedShardRepeatsNoReply(t *testing.T) {
+func TestShardWithLostWritesRepeatsNoReply(t *testing.T) {
 	r := newLatest(t)
-	r.do(kv.FunctionDB, "HSET "+kv.FunctionKey+" a 1")
 	r.incrOnce("id")
-	r.become(standby.Deposed, nil)
-	if got := r.incrOnce("id"); got != kv.TextStandby {
-		t.Errorf("the deposed shard answers %s", got)
-	}
 	load := txn.Query{Kind: txn.Load, Ops: []txn.Op{{Key: kv.Key{DB: kv.FunctionDB, Name: "id"}}}}
-	if got := r.m.Publish().Query(&r.rows, &load, 0); got.Verdict != txn.Closed {
-		t.Errorf("a Load gets %+v", got)
+	for _, role := range []standby.Role{standby.Unconfirmed, standby.Deposed, standby.Standby} {
+		r.become(role, nil)
+		if got := r.incrOnce("id"); got != kv.TextStandby {
+			t.Errorf("role %d: the shard answers %s", role, got)
+		}
+		if got := r.m.Publish().Query(&r.rows, &load, 0); got.Verdict != txn.Closed {
+			t.Errorf("role %d: a Load gets %+v", role, got)
+		}
 	}
-	r.become(standby.Standby, nil)
-	if got := r.incrOnce("id"); got != kv.TextStandby {
-		t.Errorf("the discarded shard answers %s", got)
-	}
-	if keys := r.items(); len(keys) != 2 {
-		t.Errorf("the discarded shard has %v, want its key and its library", keys)
+	r.become(standby.Primary, nil)
+	if got := r.incrOnce("id"); got != "1" {
+		t.Errorf("opened as it is, the shard answers %s", got)
 	}
 }
 

@@ -9,7 +9,7 @@ type Settings struct {
 	Caches  []Cache `json:"caches,omitempty"`
 	Events  string  `json:"notify_keyspace_events,omitempty"`
 
-	FileUsers string `json:"file_users,omitempty"` // the fingerprint of the users in the nodes' files; since cluster version 9
+	FileUsers string `json:"file_users,omitempty"` // Site.FileUsers, only in the points of a primary that has a standby
 
 	UsersDenied bool `json:"users_denied,omitempty"` // there are users, but the backup's login may not list them
 	Unconfirmed bool `json:"unconfirmed,omitempty"`  // the node has not heard the ctrler since its start, so any part may be missing or old

@@ -20,10 +20,6 @@ const (
 // FollowerLife is for how many ms after its last heartbeat a follower stays the one that applies points.
 const FollowerLife = 8000
 
-// TextUsersDiffer explains Site.UsersDiffer.
-const TextUsersDiffer = "the other site's files have other users, rights or passwords, so a switchover may lock clients out: " +
-	"make the files the same at both sites, and send SIGHUP"
-
 // RoleRequest reads the states of all shards, or with Next replaces them. After an error, any of them may be replaced.
 type RoleRequest struct {
 	Cluster string         `json:"cluster,omitempty"` // its id, which a change needs
@@ -65,9 +61,9 @@ type Site struct {
 
 	NoRoom string `json:"no_room,omitempty"` // why RoleRequest.Incoming would not fit
 
-	FileUsers      string `json:"file_users,omitempty"`       // as in Settings
+	FileUsers      string `json:"file_users,omitempty"`       // the fingerprint of the users in the nodes' files; since cluster version 9
 	OtherFileUsers string `json:"other_file_users,omitempty"` // as it was told in a Cut
-	UsersDiffer    bool   `json:"users_differ,omitempty"`     // by these two
+	UsersDiffer    string `json:"users_differ,omitempty"`     // a warning, if these two differ
 }
 
 // AppendApply appends the start of a request to PathApply. Records follow, of which those of one key are consecutive.

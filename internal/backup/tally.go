@@ -13,7 +13,7 @@ import (
 type Databases kv.DBSet
 
 // AllDatabases stands for a whole shard, as it did before there were high databases. No other
-// set has kv.FunctionDB, which is never flushed.
+// set has kv.FunctionDB, which clients cannot flush.
 var AllDatabases = Databases{1<<(kv.FunctionDB+1) - 1}
 
 // Has says whether a database is in the set.

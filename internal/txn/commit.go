@@ -186,7 +186,28 @@ func (a *Attempt) steps(id ID, keys []*key, receipts shard.GID) (prepares []Step
 		byGroup[gids[i]] = len(prepares)
 		prepares = append(prepares, s)
 	}
+	if len(prepares) > 0 && recordsGrow(keys) { // No leader sees enough of it to trim them.
+		commit.Grows = true
+		for i := range prepares {
+			prepares[i].Grows = true
+		}
+	}
 	return prepares, commit
+}
+
+// recordsGrow says whether the idempotency records among some keys are larger than a short disk allows.
+func recordsGrow(keys []*key) bool {
+	var excess, freed int64
+	for _, k := range keys {
+		switch w := k.op.Write; {
+		case w == nil:
+		case k.op.Key.IsRecord():
+			excess += w.RecordExcess()
+		default:
+			freed += w.Frees(k.state.Value)
+		}
+	}
+	return excess > max(freed, 0)
 }
 
 // prepare returns the Prepare of a shard's keys, without Ops and Home.

@@ -66,7 +66,7 @@ var levels = map[string]acl.Level{
 // showKeys has the routes that may show names of keys.
 var showKeys = []string{"/v1/keys", "/v1/space", "/v1/inspect", "/v1/verify", "/v1/hotkeys", "/v1/traffic", "/v1/overview", "/v1/slowlog"}
 
-var errOldUsers = &Error{http.StatusForbidden, "this standby is behind, so its stored users may have been deleted at the primary: " +
+var errOldUsers = &Error{http.StatusForbidden, "this cluster is closed and has a problem, so it may not know that a stored user was deleted at the other site: " +
 	"see `shardkv status`, or use a user of the nodes' files"}
 
 // maxLogged is how many bytes of an admin request's body are logged.

@@ -47,7 +47,7 @@ func handleBackups(mux *http.ServeMux, b Backups) {
 	mux.Handle(backup.PathPage, bulkRoute(b.Page))
 	mux.Handle(backup.PathMarker, bulkRoute(b.Marker))
 	mux.Handle(backup.PathLoad, bulkRoute(b.Load))
-	mux.Handle(backup.PathRole, bulkRoute(b.Role))
+	mux.Handle(backup.PathRole, roleRoute(b))
 	mux.Handle(backup.PathApply, bulkRoute(b.Apply))
 	mux.Handle(backup.PathKeys, keysRoute(b))
 	mux.Handle(backup.PathSettings, settingsRoute(b))

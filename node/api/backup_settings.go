@@ -21,10 +21,22 @@ func cutRoute(b Backups) http.HandlerFunc {
 	})
 }
 
+// roleRoute is like cutRoute in that.
+func roleRoute(b Backups) http.HandlerFunc {
+	return bulkRoute(func(ctx context.Context, req backup.RoleRequest) (backup.Site, error) {
+		site, err := b.Role(ctx, req)
+		if rights.Run(userOf(ctx), "ACL", "LIST") != nil {
+			site.FileUsers = ""
+			site.OtherFileUsers = ""
+		}
+		return site, err
+	})
+}
+
 func settingsRoute(s Backups) http.HandlerFunc {
 	return bulkRoute(func(ctx context.Context, req backup.SettingsRequest) (backup.SettingsAnswer, error) {
 		u := userOf(ctx)
-		if !u.Unlimited() {
+		if !u.Unlimited() && !req.UsersOnly { // That is refused only if there are users to change.
 			text := fmt.Sprintf("user %q has limits on channels or commands, and --settings needs an admin without any: use another user", u.Name)
 			return backup.SettingsAnswer{}, &Error{http.StatusForbidden, text}
 		}

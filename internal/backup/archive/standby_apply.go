@@ -33,10 +33,9 @@ type applier struct {
 	recorded time.Time // the last progress
 }
 
-// apply checks all files of some points, given oldest first, and then applies them.
-func (s *site) apply(ctx context.Context, chain []manifest) error {
-	a := applier{site: s, points: &merged{Options: s.Options, source: Source{once: true}, seen: newSeenKeys(seenInMemory)}, patched: map[kv.Key]int64{}}
-	defer a.points.close()
+// newApplier takes some points, oldest first. It also returns what they replace. The caller closes its points.
+func (s *site) newApplier(chain []manifest) (*applier, backup.Replaced) {
+	a := &applier{site: s, points: &merged{Options: s.Options, source: Source{once: true}, seen: newSeenKeys(seenInMemory)}, patched: map[kv.Key]int64{}}
 	empty := backup.Replaced{}
 	for _, m := range slices.Backward(chain) {
 		a.points.chain = append(a.points.chain, m)
@@ -51,6 +50,13 @@ func (s *site) apply(ctx context.Context, chain []manifest) error {
 			break
 		}
 	}
+	return a, empty
+}
+
+// apply checks all files of some points, given oldest first, and then applies them.
+func (s *site) apply(ctx context.Context, chain []manifest) error {
+	a, empty := s.newApplier(chain)
+	defer a.points.close()
 	if err := a.checkRoom(ctx, empty); err != nil {
 		return err
 	}
@@ -65,6 +71,17 @@ func (s *site) apply(ctx context.Context, chain []manifest) error {
 	}
 	s.note(fmt.Sprintf("applied the point of %s, keys: %d, points: %d", exactTime(a.points.chain[0].Time), a.points.chain[0].Keys, len(a.points.chain)))
 	return nil
+}
+
+// checkRoomToCatchUp lets a planned promotion fail before it takes the destination, so that the old primary can open again.
+func (s *site) checkRoomToCatchUp(ctx context.Context, h head) error {
+	if !s.Shards.Whole() || s.Shards.Oldest().Number >= h.newest.Number {
+		return nil
+	}
+	chain, _ := s.incrementsAfter(ctx, h, s.Shards.Oldest()) // The applying reports any error.
+	a, empty := s.newApplier(chain)
+	defer a.points.close()
+	return a.checkRoom(ctx, empty)
 }
 
 // checkRoom keeps a standby from giving up its whole point for a run that it could not finish.

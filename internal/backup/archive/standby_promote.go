@@ -78,6 +78,11 @@ func (p *promoter) promote(ctx context.Context) error {
 		if err := p.check(ctx, h); err != nil {
 			return err
 		}
+		if !p.force && !p.Shards.HasWrites() {
+			if err := p.checkRoomToCatchUp(ctx, h); err != nil {
+				return err
+			}
+		}
 		p.dest, p.newest, err = openDestination(ctx, p.Storage, p.force)
 		if isConflict(err) && h.Final { // A follower that has waited for the lock finds nothing to save.
 			return Transient{Err: err}

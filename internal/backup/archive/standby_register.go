@@ -17,7 +17,7 @@ const standbysDir = "standbys/"
 // cluster version 9. Its name has the cluster's id and the content's checksum, so it is never overwritten.
 type registration struct {
 	Cluster   string `json:"cluster"`
-	FileUsers string `json:"file_users,omitempty"` // as in backup.Settings
+	FileUsers string `json:"file_users,omitempty"` // as in backup.Site
 }
 
 // bothFinalized says whether the destination may get files that release 0.8.0 does not know.
@@ -73,6 +73,7 @@ func (w *Writer) acceptRegistration(ctx context.Context, s *site) error {
 		return nil
 	}
 	w.dest.noteVersion(s.Version)
+	w.fileUsers = s.FileUsers
 	_ = s.relayFileUsers(ctx) // or before the next point
 	w.hasStandby = s.Shards.Registered() && w.dest.hasTerms()
 	if w.hasStandby {

@@ -18,8 +18,8 @@ const maxRegistration = 4 << 10 // bytes
 // CheckUsers refuses the switchover of a primary whose standby has other users in its files.
 func CheckUsers(ctx context.Context, o Options) error {
 	return o.withSite(ctx, func(s *site) error {
-		if s.UsersDiffer && s.Shards.Role() == standby.Primary {
-			return errors.New(backup.TextUsersDiffer + ", or add --force")
+		if s.UsersDiffer != "" && s.Shards.Role() == standby.Primary {
+			return errors.New(s.UsersDiffer + "; --force demotes all the same")
 		}
 		return nil
 	})
@@ -29,6 +29,7 @@ func CheckUsers(ctx context.Context, o Options) error {
 type userFollower struct {
 	number    int64  // of the point whose users the standby has
 	fileUsers string // the primary's fingerprint at that point
+	denied    bool   // that point lacks the users
 }
 
 func (u *userFollower) follow(ctx context.Context, s *site, h head) error {
@@ -42,11 +43,15 @@ func (u *userFollower) follow(ctx context.Context, s *site, h head) error {
 	if err == nil && saved != nil {
 		err = s.replaceUsers(ctx, saved)
 		u.fileUsers = saved.FileUsers
+		u.denied = saved.UsersDenied
 	}
 	if err != nil {
 		return fmt.Errorf("the primary's users are not applied: %w", err)
 	}
 	u.number = h.newest.Number
+	if u.denied {
+		return errors.New("the points lack the stored users, so only their keys are applied: give the primary's `backup follow` a login that may run ACL LIST")
+	}
 	return s.tellFileUsers(ctx, u.fileUsers)
 }
 

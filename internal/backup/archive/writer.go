@@ -25,6 +25,7 @@ type Writer struct {
 	demoted *site // set if the next point is the cluster's final one
 	// hasStandby says that one has registered, so both sites are at cluster version 9.
 	hasStandby bool
+	fileUsers  string // as in backup.Site
 
 	newest  Point        // zero at an empty destination
 	parent  *pinnedPoint // the newest point, if this Writer saved or resumed it
@@ -164,6 +165,7 @@ func (w *Writer) prepare(ctx context.Context, full bool) (*pinnedPoint, error) {
 	}
 	if w.hasStandby {
 		cut.IncludeOnce()
+		cut.Settings.FileUsers = w.fileUsers
 	}
 	m, err := w.store(ctx, cut, parent)
 	if err != nil {

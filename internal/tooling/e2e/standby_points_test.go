@@ -136,9 +136,10 @@ func TestLostActionsRunAfterTheWayBack(t *testing.T) {
 func TestRecordsOfReadsDoNotFillAShortDisk(t *testing.T) {
 	t.Parallel()
 	const rounds = 200
+	const others = 8 // keys, of which some are in another group than the list
 	n := emptyNode(t, 8, 1, 2)
 	large := strings.Repeat("v", 60_000)
-	repliesTo(t, n, "SET large "+large, "RPUSH jobs"+strings.Repeat(" "+large, 4))
+	repliesTo(t, n, "SET large "+large, "RPUSH jobs"+strings.Repeat(" "+large, 4+others))
 	restartWithDisk(t, n, true)
 
 	for i := range rounds {
@@ -160,9 +161,18 @@ func TestRecordsOfReadsDoNotFillAShortDisk(t *testing.T) {
 	if _, _, err := conn.Do(strings.Fields("ONCE command0 0 GETEX large PERSIST")...); err == nil || !strings.HasPrefix(err.Error(), "ONCELONG") {
 		t.Errorf("a repeated read gets %v", err)
 	}
-	for _, pop := range [][]string{
+	pops := [][]string{
 		{"ONCE a 0 LPOP jobs"}, {"ONCE b 0 BLPOP jobs 1"}, {"ONCE c 0 EVAL return(redis.call('lpop',KEYS[1])) 1 jobs"}, {"MULTI", "LPOP jobs", "ONCE d 0 EXEC"},
-	} {
+	}
+	for i := range others {
+		pops = append(pops, []string{fmt.Sprintf("ONCE across%d 0 BLPOP empty%d jobs 1", i, i)})
+		read := strings.Fields(fmt.Sprintf("ONCE wide%d 0 EVAL redis.call('del',KEYS[1])return(redis.call('get',KEYS[2])) 2 empty%d large", i, i))
+		_, _, _ = conn.Do(read...) // It is refused, or its reply is not kept.
+		if _, _, err := conn.Do(read...); err == nil || !strings.HasPrefix(err.Error(), "ONCELONG") && !strings.HasPrefix(err.Error(), "OOM") {
+			t.Errorf("a repeated read of two keys gets %v", err)
+		}
+	}
+	for _, pop := range pops {
 		for range 2 {
 			if got := fmt.Sprint(repliesTo(t, n, pop...)); !strings.Contains(got, large) {
 				t.Errorf("%q gets %.100s", pop, got)
@@ -188,6 +198,10 @@ func TestStandbyKeepsItsPointOnAShortDisk(t *testing.T) {
 	restartWithDisk(t, west, true)
 	repliesTo(t, east, "SET kept 2")
 	awaitStandbyProblem(t, west, "does not fit")
+	wantStandby(t, east, 0, "is a standby at", "demote")
+	wantStandby(t, west, 1, "does not fit", "promote", dir)
+	wantStandby(t, east, 0, "is the primary", "promote", dir)
+	awaitPoint(t, dir)
 	must(t, east.Kill())
 	wantStandby(t, west, 0, "are lost", "promote", dir, "--force")
 	if got := numberAt(t, west, "kept"); got != 1 {

@@ -286,7 +286,11 @@ func TestClosedClusterRepeatsTheRepliesOfOnce(t *testing.T) {
 		must(t, err)
 		first[request] = fmt.Sprint(reply)
 	}
-	wantStandby(t, n, 0, "is a standby", "demote", "--discard")
+	dir := filepath.Join(t.TempDir(), "points")
+	runFollower(t, n.HTTP, dir, "1h")
+	awaitPoint(t, dir)
+	awaitPoint(t, dir) // The cluster has heard of the first.
+	wantStandby(t, n, 0, "is a standby at", "demote")
 	for _, request := range requests {
 		if reply, err := send(request, "1"); err != nil || fmt.Sprint(reply) != first[request] {
 			t.Errorf("%s is repeated with %v, %v; want %s", request, reply, err, first[request])

@@ -87,6 +87,12 @@ func TestStandbyFollowsTheUsers(t *testing.T) {
 		return nil
 	}))
 
+	plain := filepath.Join(t.TempDir(), "backup")
+	wantBackup(t, east, 0, "", "create", plain)
+	if manifest, err := os.ReadFile(filepath.Join(plain, "manifest.json")); err != nil || strings.Contains(string(manifest), "file_users") {
+		t.Errorf("a backup has the fingerprint: %v", err)
+	}
+
 	awaitKeys("kept", "secret", http.StatusOK)
 	stopFollower(t, westFollower)
 	awaitKeys("kept", "secret", http.StatusForbidden)

@@ -10,7 +10,8 @@ import (
 )
 
 // A fingerprint lets two clusters compare the users in their files through a destination of backups.
-// It covers all users at once, and is salted, slow and short, so that it is of little use for guessing a password.
+// It covers all users at once, and is salted, slow and short, but it can still confirm a guess of all their passwords.
+// So it is kept from those who may not see the hashes of passwords.
 const (
 	fingerprintRounds = 200_000
 	fingerprintBytes  = 4
@@ -33,12 +34,14 @@ func (s *Service) Fingerprint(salt string) string {
 	return s.fingerprints.of(salt, strings.Join(slices.Compact(digests), " "))
 }
 
-// FilesDiffer says whether one of some fingerprints, which spaces separate, stands for other users than this cluster's.
-func (s *Service) FilesDiffer(others string) bool {
-	return slices.ContainsFunc(strings.Fields(others), func(other string) bool {
-		salt, _, _ := strings.Cut(other, ":")
-		return s.Fingerprint(salt) != other
-	})
+// Differing takes fingerprints that spaces separate. It returns the salt of the first that stands for other users, or "".
+func (s *Service) Differing(others string) string {
+	for other := range strings.FieldsSeq(others) {
+		if salt, _, _ := strings.Cut(other, ":"); s.Fingerprint(salt) != other {
+			return salt
+		}
+	}
+	return ""
 }
 
 func (f *fingerprints) of(salt, digests string) string {

@@ -233,8 +233,8 @@ func (s *Service) Report(ctx context.Context) (lastBackup string, problems, warn
 		warnings = append(warnings, fmt.Sprintf("restore points have stopped: the last was saved %s ago; start `shardkv backup follow` or read its log, "+
 			"or if you have ended it for good, run `shardkv backup unfollow`", timespan.Format(time.Duration(now-known.Points.Told)*time.Millisecond)))
 	}
-	if s.usersDiffer() {
-		warnings = append(warnings, backup.TextUsersDiffer)
+	if warning := s.usersDiffer(); warning != "" {
+		warnings = append(warnings, warning)
 	}
 	if known.LastBackup > 0 {
 		lastBackup = time.UnixMilli(known.LastBackup).UTC().Format(time.RFC3339)

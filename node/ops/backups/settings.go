@@ -27,7 +27,7 @@ const (
 
 // settings returns this node's copies, so that backups go on while the ctrler is down.
 func (s *Service) settings(ctx context.Context) *backup.Settings {
-	saved := &backup.Settings{Cluster: s.cfg.Cluster(), Users: s.cfg.Users.Export(ctx), FileUsers: s.fileUsers()}
+	saved := &backup.Settings{Cluster: s.cfg.Cluster(), Users: s.cfg.Users.Export(ctx)}
 	if s.cfg.Peers.Table().Leaders[0] != "" {
 		fetching, cancel := context.WithTimeout(ctx, registryTimeout)
 		defer cancel()

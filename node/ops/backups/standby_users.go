@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"fmt"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/standby"
@@ -25,10 +26,18 @@ func (s *Service) fileUsers() string {
 	return s.cfg.Users.Fingerprint(s.cfg.Cluster())
 }
 
-// usersDiffer says whether the other site's files have other users, rights or passwords.
-func (s *Service) usersDiffer() bool {
+// usersDiffer returns a warning if another site's files have other users, rights or passwords, or else "".
+func (s *Service) usersDiffer() string {
 	known := s.known()
-	return known.Points.Overdue > 0 && s.fileUsers() != "" && s.cfg.Users.FilesDiffer(known.Other.FileUsers)
+	if known.Points.Overdue == 0 || s.fileUsers() == "" {
+		return ""
+	}
+	cluster := s.cfg.Users.Differing(known.Other.FileUsers)
+	if cluster == "" {
+		return ""
+	}
+	return fmt.Sprintf("the files of the other site, cluster %.40q, have other users, rights or passwords, so a switchover may lock clients out: "+
+		"make the files the same and send SIGHUP, or if that cluster is gone, run `shardkv standby forget` at the primary", cluster)
 }
 
 // replaceUsers gives a standby the stored users of a point.

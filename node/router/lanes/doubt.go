@@ -46,14 +46,14 @@ func (q *queue) noteLogged(replies []kv.Reply) {
 	}
 }
 
-// isWide says whether the present batch is sent as a wide one. A fence alone is not, since a closed shard
+// isWide says whether the present batch is sent as a wide one. One of only fences is not, since a closed shard
 // refuses each wide batch as locked, which does not tell whether it was logged.
 func (q *queue) isWide() bool {
-	if q.class&wideClass == 0 {
-		return false
-	}
-	first := q.commands[0]
-	return len(q.commands) > 1 || first.Op != kv.OpPExpireAt || first.Once != nil || !bytes.HasPrefix(first.Args[0], []byte(fencePrefix))
+	return q.class&wideClass != 0 && slices.ContainsFunc(q.commands, func(c kv.Command) bool { return !isFence(c) })
+}
+
+func isFence(c kv.Command) bool {
+	return c.Op == kv.OpPExpireAt && c.Once == nil && bytes.HasPrefix(c.Args[0], []byte(fencePrefix))
 }
 
 // emptyWrite returns a write to a shard that changes no key. Unlike a batch without commands,
