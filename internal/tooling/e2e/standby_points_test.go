@@ -215,16 +215,20 @@ func TestIdleStandbyLogsNothing(t *testing.T) {
 	cluster := startShape(t, 8, 1, 2, harness.Spec{Name: "a", Ctrler: true, Groups: []int{1, 2}},
 		harness.Spec{Name: "gateway", Extra: "[client]\ntimeout = '1s'\n"})
 	n, gateway := cluster.Nodes[0], cluster.Nodes[1]
-	expiry := time.Now().Add(20 * time.Second)
 	pipe := dial(t, n).Pipeline()
-	for i := range hashes {
-		pipe.HSet(t.Context(), fmt.Sprint("hash", i), "f", "v")
-		pipe.PExpireAt(t.Context(), fmt.Sprint("hash", i), expiry)
-		if i%500 == 499 {
-			_, err := pipe.Exec(t.Context())
-			must(t, err)
+	sendToEach := func(command string, args ...any) {
+		for i := range hashes {
+			pipe.Do(t.Context(), append([]any{command, fmt.Sprint("hash", i)}, args...)...)
+			if i%500 == 499 {
+				_, err := pipe.Exec(t.Context())
+				must(t, err)
+			}
 		}
 	}
+	start := time.Now()
+	sendToEach("HSET", "f", "v")
+	expiry := time.Now().Add(4*time.Since(start) + 10*time.Second) // A slow machine gets more time.
+	sendToEach("PEXPIREAT", expiry.UnixMilli())
 	wantStandby(t, n, 0, "is a standby", "demote", "--discard")
 	if time.Now().After(expiry) {
 		t.Fatal("the hashes have expired before the demotion: nothing is tested")
