@@ -57,7 +57,7 @@ func (n *Node) host() (hostinfo.Host, []shard.GID) {
 	}
 	if n.trans.Version() >= version.Machines {
 		h.Machine = n.cfg.Machine
-		h.Confirmed = n.isConfirmed()
+		h.Confirmed = n.reportsConfirmed()
 	}
 	return h, n.replicas.Withdrawn()
 }

@@ -63,17 +63,27 @@ func (n *Node) refusesWalks() bool {
 }
 
 // isConfirmed says whether the cluster has been up since it last opened with a standby, or got one. The nodes
-// keep that only in memory and pass it on in their reports, so it is lost exactly if all are down together.
+// keep that only in memory and pass it on in their reports, so it is lost if all that have replicas are down together.
 func (n *Node) isConfirmed() bool {
 	if n.confirmed.Load() {
 		return true
 	}
 	for _, other := range n.peers.Table().Nodes {
-		if other.Report.Host.Confirmed {
+		if other.Answers && other.Report.Host.Confirmed {
 			n.confirmed.Store(true)
 		}
 	}
 	return n.confirmed.Load()
+}
+
+// reportsConfirmed is false at a node without a replica of a group, such as a gateway, which may outlast all that store keys.
+func (n *Node) reportsConfirmed() bool {
+	held := slices.Concat(n.replicas.Roles().Groups, n.replicas.Withdrawn())
+	if !slices.ContainsFunc(held, func(gid shard.GID) bool { return gid != 0 }) {
+		n.confirmed.Store(false) // It may get a replica later.
+		return false
+	}
+	return n.isConfirmed()
 }
 
 // evictClients closes all connections of a former master. At a standby, which may stay one for years,
