@@ -30,8 +30,16 @@ type RoleRequest struct {
 	Partial bool       `json:"partial,omitempty"` // a read leaves out the groups that do not answer
 	Only    []shard.ID `json:"only,omitempty"`    // the shards that Terms and Next are for; nil for all
 
+	// Process is that of the Site whose states were read. Only a change that ConfirmsNodes has it.
+	Process string `json:"process,omitempty"`
+
 	// Incoming asks only whether so many bytes of records would fit once Empty is emptied.
 	Incoming int64 `json:"incoming,omitempty"`
+}
+
+// ConfirmsNodes says whether the change leaves shards open that have a standby.
+func (req RoleRequest) ConfirmsNodes() bool {
+	return slices.ContainsFunc(req.Next, standby.State.OpenWithStandby)
 }
 
 // Command returns the write for one shard.
@@ -52,6 +60,7 @@ func (req RoleRequest) Command(s shard.ID) kv.Command {
 type Site struct {
 	Cluster  string          `json:"cluster"`
 	Version  version.Cluster `json:"version,omitempty"` // 0 at a node of release 0.8.0
+	Process  string          `json:"process,omitempty"` // changes when the node that answers restarts
 	Nodes    []string        `json:"nodes"`             // as in a Cut
 	Families *shard.Families `json:"key_families,omitempty"`
 	Followed bool            `json:"followed"`           // `backup follow` has been heard in time

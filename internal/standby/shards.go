@@ -207,7 +207,7 @@ type Owner struct {
 	Term    int64            // the destination's highest, or 0 if it has none
 	Since   int64            // the number of the last point before the present one took over
 	Final   bool             // the newest point is its final one, and of this term
-	Former  map[string]int64 // the earlier ones; the values only name their last points, by time
+	Former  map[string]int64 // the earlier ones, each with the time of its last point in ms
 }
 
 // Knows says whether a cluster's points belong to the destination's history.
@@ -219,14 +219,14 @@ func (o Owner) Knows(cluster string) bool {
 // NeedsForce says whether another cluster may still be open for the destination.
 func (o Owner) NeedsForce(cluster string) bool { return o.Cluster != cluster && !o.Final }
 
-// Confirms says whether a cluster that was down may open. A destination without a term has no standby, so it cannot tell.
+// Confirms says whether the terms let a cluster open that was down. A destination without a term has no standby, so it cannot tell.
 func (o Owner) Confirms(cluster string) bool { return o.Cluster == cluster && o.Term > 0 }
 
 // Succeeds says whether another cluster has taken the destination from this one.
 func (o Owner) Succeeds(cluster string) bool { return o.Cluster != cluster && o.Knows(cluster) }
 
-// Deposes says whether it has done so since this one last opened. opened is the number of the destination's
-// point with which it did, or 0. Only a cluster that has opened without the destination can have a later one.
+// Deposes says whether another cluster has taken the destination since this one last opened. opened is the
+// number of the point at which this one opened, or 0. It exceeds Since only after `promote --as-is`.
 func (o Owner) Deposes(cluster string, opened int64) bool {
 	return o.Succeeds(cluster) && opened <= o.Since
 }

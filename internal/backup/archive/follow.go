@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"shardkv/internal/base/wake"
@@ -41,8 +42,14 @@ func followAsPrimary(ctx context.Context, o Options, schedule Schedule, saved fu
 	f := follower{Writer: w, Schedule: schedule, warner: warner{say: o.Warn}}
 	f.chainStart = w.chain.began
 	defer f.awaitPruning()
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	watching.Go(func() {
+		o.watchTerm(ctx)
+		cancel()
+	})
 	backoff := firstBackoff
 	for answered := time.Now(); ctx.Err() == nil; {
 		start := time.Now()
@@ -74,6 +81,28 @@ func followAsPrimary(ctx context.Context, o Options, schedule Schedule, saved fu
 		f.pause(ctx, pause)
 	}
 	return true, nil
+}
+
+// watchTerm confirms or closes a primary that has a standby, however long a point, a pause or a failure
+// to save lasts. It returns once the cluster is deposed.
+func (o Options) watchTerm(ctx context.Context) {
+	warner := warner{say: o.Warn}
+	for wake.Sleep(ctx, leaseRenewal) {
+		s, err := o.readSiteToFollow(ctx)
+		if err != nil {
+			continue
+		}
+		if s.Shards.Role() == standby.Primary && s.Shards.Has(standby.Registered) {
+			err = s.checkTerm(ctx)
+		}
+		switch {
+		case s.Shards.Role() == standby.Deposed:
+			return
+		case err == nil && ctx.Err() == nil && s.Shards.Unconfirmed():
+			warner.warn(fmt.Sprintf("this cluster stays closed, since %s cannot be read or has no registered standby: "+
+				"follow the standby's destination, or if that cluster was not promoted, run `shardkv standby open`", o.Storage.path("")))
+		}
+	}
 }
 
 // pause ends early once the cluster is closed, since its clients wait for the final point.

@@ -72,6 +72,9 @@ func (s *site) change(ctx context.Context, next standby.Shards, empty backup.Rep
 	for _, state := range s.Shards {
 		req.Terms = append(req.Terms, state.Term)
 	}
+	if req.ConfirmsNodes() {
+		req.Process = s.Process
+	}
 	if err := s.Post(ctx, backup.PathRole, req, new(backup.Site)); err != nil {
 		return err
 	}
@@ -180,7 +183,7 @@ func (s *site) checkTerm(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return nil // Saving reports a destination that cannot be read.
-	case h.Confirms(s.id()) && s.Shards.Unconfirmed() && s.saves():
+	case h.Confirms(s.id()) && s.Shards.Unconfirmed() && s.saves() && s.listsStandby(ctx):
 		s.note("no standby was promoted while this cluster was down, so it opens")
 		return s.change(ctx, s.Shards.Confirm(), nil)
 	case h.Cluster == s.id():

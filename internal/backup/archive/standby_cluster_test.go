@@ -40,6 +40,7 @@ type simCluster struct {
 	seq     uint64
 	pins    map[uint64]map[shard.GID]backup.Pin
 	overdue time.Time
+	boots   int
 	problem string
 	heard   string // the last follower
 	heardAt int64
@@ -86,6 +87,7 @@ func (c *simCluster) boot(g *simGroup) {
 	c.restart(g)
 	g.step(machine.EncodeUnconfirm(logTime()))
 	clear(c.pins)
+	c.boots++
 }
 
 // recover has a group go on from a replica that lacks the latest entries.
@@ -254,7 +256,7 @@ func (c *simCluster) role(req backup.RoleRequest, site *backup.Site) error {
 	if req.Next != nil {
 		return c.changeRoles(req)
 	}
-	*site = backup.Site{Cluster: c.id, Version: c.version, Follower: c.follower(), Followed: time.Now().Before(c.overdue)}
+	*site = backup.Site{Cluster: c.id, Process: fmt.Sprint(c.boots), Version: c.version, Follower: c.follower(), Followed: time.Now().Before(c.overdue)}
 	for s, state := range c.states() {
 		if c.config.Owners[s] == c.down {
 			continue
@@ -288,6 +290,9 @@ type shardCommand struct {
 }
 
 func (c *simCluster) changeRoles(req backup.RoleRequest) error {
+	if req.ConfirmsNodes() && req.Process != fmt.Sprint(c.boots) {
+		return Transient{Err: errOutage}
+	}
 	var cmds []shardCommand
 	for _, s := range c.w.Perm(simShards) {
 		if id := shard.ID(s); req.Only == nil || slices.Contains(req.Only, id) {

@@ -20,6 +20,7 @@ const (
 	maxApplyPause  = 8 * time.Second // after failures
 	heartbeatEvery = 5 * time.Second
 	heartbeatLife  = 20 // seconds
+	maxFailedSteps = 3  // steps in a row, after which a follower leaves the applying to another
 	// After so long without a new point, and three intervals, a standby says that none comes.
 	minSilence = time.Minute
 )
@@ -154,7 +155,10 @@ func (s *site) followAsStandby(ctx context.Context, id string, every time.Durati
 		if err != nil {
 			warner.warn(err.Error())
 		}
-		report.endStep(err)
+		if err != nil || !watch.waiting { // One that has given way keeps its problem, in case the others fail too.
+			report.endStep(err)
+			watch.countStep(current || err == nil)
+		}
 		if isDamage(err) { // Each attempt reads the files again.
 			pause = min(2*pause, maxApplyPause)
 		} else {
@@ -168,23 +172,34 @@ func (s *site) followAsStandby(ctx context.Context, id string, every time.Durati
 
 // standbyWatch is the state of followAsStandby.
 type standbyWatch struct {
-	o        Options
-	silence  time.Duration
-	newest   int64     // the number of the destination's newest point
-	advanced time.Time // when that was first seen
-	users    userFollower
+	o         Options
+	silence   time.Duration
+	newest    int64     // the number of the destination's newest point
+	advanced  time.Time // when that was first seen
+	users     userFollower
+	registrar registrar
 
-	id      string      // of the follower
-	named   atomic.Bool // the cluster is at a version that tells followers apart
-	waiting bool        // another follower applies the points
+	id       string       // of the follower
+	named    atomic.Bool  // the cluster is at a version that tells followers apart
+	waiting  bool         // another follower applies the points
+	failures atomic.Int64 // of its last steps, in a row
+}
+
+func (w *standbyWatch) countStep(ok bool) {
+	if ok {
+		w.failures.Store(0)
+	} else {
+		w.failures.Add(1)
+	}
 }
 
 // beat tells the cluster that this follower runs. If that fails for long, the cluster says that none does.
-// It also asks to be the one that applies points, provided that this host reaches the destination.
+// It also asks to be the one that applies points, unless it keeps failing or cannot reach the destination.
 func (w *standbyWatch) beat(ctx context.Context, news backup.Cut) {
 	looking, cancel := context.WithTimeout(ctx, tidyTimeout)
 	defer cancel()
-	if name, _ := w.o.Storage.first(looking, ""); name != "" && w.named.Load() {
+	failing := w.failures.Load() >= maxFailedSteps && news.Problem != ""
+	if name, _ := w.o.Storage.first(looking, ""); name != "" && w.named.Load() && !failing {
 		news.Follower = w.id
 	}
 	_ = w.o.Post(ctx, backup.PathRelease, news, new(struct{}))
@@ -233,7 +248,7 @@ func (w *standbyWatch) step(ctx context.Context) (current bool, err error) {
 		w.newest = h.newest.Number
 		w.advanced = time.Now()
 	}
-	unregistered := s.register(ctx, h) // Points are applied all the same.
+	unregistered := w.registrar.register(ctx, s, h) // Points are applied all the same.
 	oldUsers := w.users.follow(ctx, s, h)
 	current, err = s.catchUp(ctx, h)
 	switch {

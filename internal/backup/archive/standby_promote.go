@@ -196,7 +196,11 @@ func (p *promoter) takeDestination(ctx context.Context, h head) error {
 		return err
 	}
 	p.owns = true
-	own, _, _ := p.listRegistrations(ctx)
+	own, others, _ := p.listRegistrations(ctx)
+	if p.hasStandby && len(others) == 0 { // The old primary may be lost before it has registered itself.
+		name, data := registration{Cluster: p.last.Cluster, FileUsers: p.FileUsers}.file()
+		_ = p.Storage.put(ctx, standbysDir+name, data) // A promotion needs no room.
+	}
 	_ = p.removeRegistrations(ctx, own) // One that stays only makes the next primary wait for its follower.
 	return nil
 }

@@ -6,12 +6,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"shardkv/internal/standby"
 	"shardkv/internal/version"
 )
 
-const standbysDir = "standbys/"
+const (
+	standbysDir      = "standbys/"
+	registrationPoll = time.Minute
+)
 
 // registration is the file by which a standby tells the primary that it exists, and that both are at
 // cluster version 9. Its name has the cluster's id and the content's checksum, so it is never overwritten.
@@ -25,21 +29,41 @@ func (s *site) bothFinalized(h head) bool {
 	return min(s.Version, h.version) >= version.Terms
 }
 
-// register keeps a standby's registration at the destination.
-func (s *site) register(ctx context.Context, h head) error {
-	if !s.bothFinalized(h) || h.Cluster == s.id() {
+func (r registration) file() (name string, data []byte) {
+	data, _ = json.Marshal(r) // it has only strings
+	return fmt.Sprintf("%s-%.16s.json", r.Cluster, checksum(data)), data
+}
+
+// registrar keeps a standby's registration at the destination.
+type registrar struct {
+	name   string    // of the file that it saw last
+	term   int64     // the destination's at that time
+	looked time.Time // a bucket charges for each look
+}
+
+func (r *registrar) register(ctx context.Context, s *site, h head) error {
+	if !s.bothFinalized(h) || h.Cluster == s.id() || s.checkFits(h) != nil {
 		return nil
 	}
-	data, _ := json.Marshal(registration{Cluster: s.id(), FileUsers: s.FileUsers}) // it has only strings
-	name := fmt.Sprintf("%s-%.16s.json", s.id(), checksum(data))
+	name, data := registration{Cluster: s.id(), FileUsers: s.FileUsers}.file()
+	if name == r.name && h.Term == r.term && time.Since(r.looked) < registrationPoll {
+		return nil
+	}
 	own, _, err := s.listRegistrations(ctx)
-	if err != nil || slices.Contains(own, name) {
+	if err == nil && !slices.Contains(own, name) {
+		err = s.Storage.put(ctx, standbysDir+name, data)
+	}
+	if err != nil {
 		return err
 	}
-	if err := s.Storage.put(ctx, standbysDir+name, data); err != nil {
-		return err
-	}
-	return s.removeRegistrations(ctx, own)
+	*r = registrar{name, h.Term, time.Now()}
+	return s.removeRegistrations(ctx, slices.DeleteFunc(own, func(old string) bool { return old == name }))
+}
+
+// listsStandby says whether another cluster is registered at the destination. Terms outlast `standby forget`.
+func (s *site) listsStandby(ctx context.Context) bool {
+	_, others, _ := s.listRegistrations(ctx)
+	return len(others) > 0
 }
 
 // listRegistrations returns the names in standbysDir of this cluster, and those of others.

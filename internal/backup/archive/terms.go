@@ -127,7 +127,8 @@ func (d *destination) guardTerm(ctx context.Context, fn func(context.Context) er
 }
 
 // withoutStrays keeps one point of each number. A second is a stray, which a follower has listed after
-// it lost the lock. The next point names the right one. Without that, it is the later of the higher term.
+// it lost the lock. The next point names the right one. If there is no next point, the one of the
+// higher term is kept, and of two in the same term the later.
 func withoutStrays(ctx context.Context, s Storage, points []Point) ([]Point, error) {
 	for i := len(points) - 1; i > 0; i-- {
 		if points[i-1].number != points[i].number {

@@ -30,6 +30,7 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 		site.Shards, err = s.readRoles(ctx, s.allShards())
 	}
 	site.Cluster = s.cfg.Cluster()
+	site.Process = s.process
 	site.Version = s.cfg.Net.Version()
 	site.Nodes = s.httpAddresses()
 	site.Families = s.cfg.Peers.Config().Families
@@ -98,7 +99,10 @@ func (s *Service) changeRoles(ctx context.Context, req backup.RoleRequest) error
 	if len(req.Next) != len(shards) || len(req.Terms) != len(shards) {
 		return api.Invalid("want a term and a state for each of %d shards", len(shards))
 	}
-	if slices.ContainsFunc(req.Next, standby.State.OpenWithStandby) {
+	if req.ConfirmsNodes() {
+		if req.Process != s.process { // The cluster may have been down and replaced since the sender looked.
+			return api.Unavailable("the states were read at another node, or before this one restarted: try again")
+		}
 		s.announce(ctx, history{Confirmed: true}) // or their leaders would close them again
 	}
 	if _, err := s.inEachShard(ctx, shards, req.Command); err != nil {

@@ -1,0 +1,211 @@
+package archive
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"shardkv/internal/base/wake"
+	"shardkv/internal/shard"
+)
+
+// readHooked calls before ahead of each read or listing, and fails it with its error.
+type readHooked struct {
+	Storage
+	before func(name string) error
+}
+
+func (s readHooked) get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	if err := s.before(name); err != nil {
+		return nil, err
+	}
+	return s.Storage.get(ctx, name, limit)
+}
+
+func (s readHooked) list(ctx context.Context, dir string) ([]string, error) {
+	if err := s.before(dir); err != nil {
+		return nil, err
+	}
+	return s.Storage.list(ctx, dir)
+}
+
+// withoutFiles returns options that cannot read the files with a prefix once broken is set.
+func withoutFiles(o Options, prefix string, broken *atomic.Bool) Options {
+	o.Storage = readHooked{o.Storage, func(name string) error {
+		if broken.Load() && strings.HasPrefix(name, prefix) {
+			return syscall.EACCES
+		}
+		return nil
+	}}
+	return o
+}
+
+func TestForgottenDestinationConfirmsNothing(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		_, err := Forget(s.ctx, s.east)
+		must(s.t, err)
+		defer s.startFollow(s.east)()
+
+		first := s.east.Storage
+		s.east.Storage = &memStorage{files: map[string][]byte{}}
+		s.west.Storage = s.east.Storage
+		_, err = Demote(s.ctx, s.west, true)
+		must(s.t, err)
+		s.followBoth()
+		s.forced = true
+		s.promoteWith(s.west, true)
+		s.bootEast()
+		s.wantOpen(s.primary)
+		if h, err := readHead(s.ctx, first); err != nil || !h.Confirms("east") {
+			s.t.Errorf("the first destination has no term of the old primary: %+v, %v", h.Owner, err)
+		}
+	})
+}
+
+func TestSwitchoverRegistersTheOldPrimary(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		must(s.t, s.saveFinal())
+		s.settleEast()
+		s.promoteWith(s.west, false)
+		s.locked(func() {
+			for _, g := range s.standby.groups {
+				s.standby.boot(g)
+			}
+		})
+		s.wantOpen(s.standby)
+		defer s.startFollow(s.west)()
+		s.wantOpen(s.standby, 0, 1, 2, 3)
+	})
+}
+
+func TestConfirmationFromBeforeARestartOpensNothing(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		s.bootEast()
+		stalled, err := s.east.readSite(s.ctx)
+		must(s.t, err)
+		s.forced = true
+		s.promoteWith(s.west, true)
+		s.bootEast()
+		_ = stalled.change(s.ctx, stalled.Shards.Confirm(), nil)
+		s.wantOpen(s.primary)
+	})
+}
+
+func TestReplacedPrimaryClosesDuringAPause(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		ctx, cancel := context.WithCancel(s.ctx)
+		ended := make(chan error)
+		o := s.east
+		o.Warn = func(string) {}
+		o.Note = o.Warn
+		go func() { ended <- Follow(ctx, o, Schedule{Every: time.Hour, Keep: 24 * time.Hour}, func(Point) {}) }()
+		wake.Sleep(s.ctx, time.Minute)
+		s.locked(func() { s.forced = true })
+		s.promoteWith(s.west, true)
+		s.wantOpen(s.primary)
+		cancel()
+		must(s.t, <-ended)
+	})
+}
+
+func TestReplacedPrimaryClosesDuringAPoint(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		resume := make(chan struct{})
+		s.incr()
+		defer s.startFollow(stalling(s.east, dataDir, func() { <-resume }))()
+		defer close(resume)
+		s.locked(func() { s.forced = true })
+		s.promoteWith(s.west, true)
+		s.wantOpen(s.primary)
+	})
+}
+
+func TestPrimaryIsConfirmedWhileAPointCannotBeListed(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		full := s.east
+		full.Storage = hooked{s.east.Storage, func(name string, _ []byte) error {
+			if strings.HasPrefix(name, pointsDir) {
+				return syscall.ENOSPC
+			}
+			return nil
+		}}
+		defer s.startFollow(full)()
+		s.bootEast()
+		s.wantOpen(s.primary, 0, 1, 2, 3)
+	})
+}
+
+func TestMoveAcrossARestartOpensNoShard(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		c := s.primary
+		s.bootEast()
+		s.locked(func() { c.move(0, shard.GID(len(c.groups))) })
+		s.wantOpen(c)
+		defer s.startFollow(s.east)()
+		s.wantOpen(c, 0, 1, 2, 3)
+	})
+}
+
+func TestStandbyThatDoesNotFitStaysUnregistered(t *testing.T) {
+	withTwoSites(t, func(s *twoSites) {
+		s.startFollow(s.east)()
+		site, err := s.west.readSite(s.ctx)
+		must(s.t, err)
+		h, err := readHead(s.ctx, s.west.Storage)
+		must(s.t, err)
+		for _, shards := range []int{2 * simShards, simShards} {
+			h.newest.Shards = shards
+			must(s.t, new(registrar).register(s.ctx, site, h))
+			if own, _, err := site.listRegistrations(s.ctx); err != nil || (len(own) > 0) != (shards == simShards) {
+				s.t.Errorf("with a primary of %d shards, the registrations are %q, %v", shards, own, err)
+			}
+		}
+	})
+}
+
+func TestIdleStandbyRarelyListsRegistrations(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		var looks atomic.Int64
+		counted := s.west
+		counted.Storage = readHooked{s.west.Storage, func(name string) error {
+			if name == standbysDir {
+				looks.Add(1)
+			}
+			return nil
+		}}
+		defer s.startFollow(counted)()
+		wake.Sleep(s.ctx, 2*time.Minute)
+		if n := looks.Load(); n != 3 {
+			s.t.Errorf("it has looked %d times in 130 s", n)
+		}
+	})
+}
+
+func TestFollowerThatKeepsFailingGivesWay(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		var first, second atomic.Bool
+		defer s.startFollow(s.east)()
+		defer s.startFollow(withoutFiles(s.west, pointsDir, &first))()
+		defer s.startFollow(withoutFiles(s.west, pointsDir, &second))()
+		first.Store(true)
+		wake.Sleep(s.ctx, time.Minute)
+		s.locked(func() {
+			if own := s.standby.states().Oldest(); own.Time < logTime()-10_000 || s.standby.problem != "" {
+				s.t.Errorf("the standby stays at %+v: %s", own, s.standby.problem)
+			}
+		})
+
+		second.Store(true)
+		for range 60 {
+			wake.Sleep(s.ctx, 3*time.Second)
+			s.locked(func() {
+				if s.standby.problem == "" {
+					s.t.Error("all followers fail, and the standby does not say why")
+				}
+			})
+		}
+	})
+}
