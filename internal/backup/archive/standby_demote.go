@@ -15,6 +15,9 @@ import (
 var errUnfollowed = errors.New("the cluster has keys, and no `backup follow` is saving points of it: " +
 	"for a switchover start that first, or add --discard to replace all keys with those of the primary")
 
+var errUnconfirmed = errors.New("the whole cluster was down, and its standby may have been promoted: start `shardkv backup follow`, which finds that out, " +
+	"or if it was, add --discard to replace all keys with those of the new primary")
+
 // Demote closes a cluster, and returns once it is a standby. It needs no Storage. The time is that
 // of the standby's point, or zero if it has none.
 func Demote(ctx context.Context, o Options, discard bool) (point time.Time, err error) {
@@ -66,6 +69,8 @@ func (s *site) demote(ctx context.Context, discard bool) error {
 		return nil
 	case role == standby.Deposed:
 		return errDeposed
+	case role == standby.Primary && s.Shards.Unconfirmed():
+		return errUnconfirmed
 	case role == standby.Promoting && !s.Shards.HasWrites():
 		return s.change(ctx, s.Shards.Become(standby.Standby), nil)
 	case s.Followed:

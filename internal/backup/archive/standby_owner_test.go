@@ -138,6 +138,21 @@ func TestPrimaryIsConfirmedWhileAPointCannotBeListed(t *testing.T) {
 	})
 }
 
+func TestReplacedPrimaryIsToldToDiscard(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		s.forced = true
+		s.promoteWith(s.west, true)
+		s.bootEast()
+		_, err := Promote(s.ctx, s.east, false)
+		s.wantError(err, "--discard")
+		_, err = Demote(s.ctx, s.east, false)
+		s.wantError(err, "--discard")
+		if states := s.primary.states(); !states.Unconfirmed() {
+			s.t.Errorf("the old primary is at %+v", states)
+		}
+	})
+}
+
 func TestMoveAcrossARestartOpensNoShard(t *testing.T) {
 	withRegisteredStandby(t, func(s *twoSites) {
 		c := s.primary

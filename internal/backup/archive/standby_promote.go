@@ -130,6 +130,9 @@ func (p *promoter) promote(ctx context.Context) error {
 }
 
 func (p *promoter) checkOwner(h head) error {
+	if h.Succeeds(p.id()) && p.Shards.AnyClosed() {
+		return errDeposed
+	}
 	if h.Cluster != p.id() {
 		return fmt.Errorf("this cluster is no standby, and %s belongs to the cluster %s: check --addr, or run `shardkv standby demote` first", p.Storage.path(""), h.Cluster)
 	}
