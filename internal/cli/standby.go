@@ -143,7 +143,8 @@ func (c *command) forgetStandby(ctx context.Context, cmd *ucli.Command) error {
 		had, err := archive.Forget(ctx, o)
 		text := "no standby is registered"
 		if had {
-			text = "the standby is forgotten: stop its `shardkv backup follow`, or it registers again"
+			text = "the standby is forgotten, and this cluster is open: stop the standby's `shardkv backup follow`, or it registers again; " +
+				"but if it was promoted, both now take writes until `backup follow` runs here"
 		}
 		return map[string]bool{"forgotten": had}, text, err
 	})

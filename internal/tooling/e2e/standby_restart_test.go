@@ -26,7 +26,14 @@ func TestOnlyNodesWithReplicasKeepAPrimaryOpen(t *testing.T) {
 	b, err := cluster.Add(harness.Spec{Name: "b", Groups: []int{2}})
 	must(t, err)
 	must(t, cluster.Start(b))
-	awaitJoined(t, a, "2")
+	must(t, harness.Await(time.Minute, func(ctx context.Context) error {
+		s, err := a.Status(ctx)
+		if err == nil && (len(s.Groups) < 2 || s.Groups[1].Shards == 0) {
+			return errors.New("the new group has not joined")
+		}
+		return err
+	}))
+	awaitWritable(t, b)
 	must(t, a.Kill())
 	must(t, a.Start())
 	awaitWritable(t, gateway)
@@ -38,16 +45,6 @@ func TestOnlyNodesWithReplicasKeepAPrimaryOpen(t *testing.T) {
 	awaitStandbyProblem(t, a, "shardkv standby open")
 	awaitSite(t, a, func(s backup.Site) bool { return !s.Shards.AnyOpen() })
 	wantClosedToClients(t, gateway)
-}
-
-func awaitJoined(t *testing.T, n *harness.Node, gid string) {
-	t.Helper()
-	must(t, harness.Await(time.Minute, func(context.Context) error {
-		if _, errs, status := n.CLI(time.Minute, "group", "join", gid, "--wait"); status != 0 {
-			return errors.New(errs)
-		}
-		return nil
-	}))
 }
 
 func TestConfirmationFromBeforeARestartIsRefused(t *testing.T) {
