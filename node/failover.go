@@ -83,7 +83,7 @@ func (n *Node) reportsConfirmed() bool {
 		n.confirmed.Store(false) // It may get a replica later.
 		return false
 	}
-	return n.isConfirmed()
+	return n.started.Load() && n.isConfirmed() // The first report may precede n.peers.
 }
 
 // evictClients closes all connections of a former master. At a standby, which may stay one for years,
