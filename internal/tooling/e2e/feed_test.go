@@ -236,21 +236,23 @@ func TestFeedTakesAMillionExpiries(t *testing.T) {
 	n := emptyNode(t, 256, 1, 2)
 	mirror := feedtest.Start(t, buildConsumers(t), feedtest.Options{Dial: dialAny(n)})
 	client := dial(t, n)
-	toAll := func(command string, arg any) {
-		for i := 0; i < keys; i += depth {
+	load := func(count int, expiry time.Time) time.Duration {
+		start := time.Now()
+		for i := 0; i < count; i += depth {
 			_, err := client.Pipelined(t.Context(), func(p redis.Pipeliner) error {
 				for j := range depth {
-					p.Do(t.Context(), command, fmt.Sprint("user:e", i+j), arg)
+					p.Do(t.Context(), "SET", fmt.Sprint("user:e", i+j), "x", "PXAT", expiry.UnixMilli())
 				}
 				return nil
 			})
 			must(t, err)
 		}
+		return time.Since(start)
 	}
-	start := time.Now()
-	toAll("SET", "x")
-	expiry := time.Now().Add(2*time.Since(start) + 15*time.Second)
-	toAll("PEXPIREAT", expiry.UnixMilli())
+	// A tenth of the keys shows how long all take on this host.
+	allowed := 25*load(keys/10, time.Now().Add(time.Hour)) + 20*time.Second
+	expiry := time.Now().Add(allowed)
+	t.Logf("the keys were written in %v of %v", load(keys, expiry), allowed)
 	setUsers(t, n, 0, 100, "lasting")
 	wantFeed(t, n, 0, "records", "create changes --match user:*")
 	if time.Now().After(expiry) {
