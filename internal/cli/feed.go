@@ -61,14 +61,14 @@ func feedFlags(cmd *ucli.Command) (settings.FeedSpec, error) {
 	if cmd.IsSet("keep") {
 		keep, err := timespan.Parse(cmd.String("keep"))
 		if err != nil || keep <= 0 {
-			return spec, usagef("--keep %q: want a duration, such as 24h or 7d", clip(cmd.String("keep")))
+			return spec, usagef("--keep %q: want a duration from 1s to 100 years, such as 24h or 7d", clip(cmd.String("keep")))
 		}
 		spec.KeepSeconds = keep.Seconds()
 	}
 	if cmd.IsSet("size") {
 		space, err := config.ParseSpace(cmd.String("size"))
 		if err != nil || space.Bytes <= 0 {
-			return spec, usagef("--size %q: want a whole number with a unit, such as 1GiB", clip(cmd.String("size")))
+			return spec, usagef("--size %q: want a whole number with a unit, from 1KiB to 1PiB, such as 1GiB", clip(cmd.String("size")))
 		}
 		spec.Size = space.Bytes
 	}

@@ -70,7 +70,7 @@ func (s *Status) laggingFeeds() (warnings []string) {
 		}
 		why := "its stream's group is slower than the writers: narrow its patterns or events"
 		if f.Error != "" {
-			why = fmt.Sprintf("its stream answers %.200q", f.Error)
+			why = fmt.Sprintf("the last delivery failed: %.200q", f.Error)
 		}
 		warnings = append(warnings, fmt.Sprintf("the feed %s is %.0f s behind, since %s", f.Name(), f.LagSeconds, why))
 	}

@@ -264,7 +264,7 @@ func (p *promoter) setSettings(ctx context.Context) error {
 	}
 	saved := m.settings()
 	if saved == nil {
-		p.Warn("the point's settings are damaged or were not saved: repeat ACL SETUSER, CONFIG SET and `shardkv cache set`")
+		p.Warn("the point's settings are damaged or were not saved: repeat ACL SETUSER, CONFIG SET, `shardkv cache set` and `shardkv feed create`")
 		return nil
 	}
 	m.warnOfSavedSettings(saved)

@@ -42,6 +42,7 @@ func TestFeedCommands(t *testing.T) {
 		{0, "x y,z  del,evicted", "list"},
 		{1, "there is no feed g: see shardkv feed list", "drop g"},
 		{1, `there is no feed "g\x1b"`, "drop g\x1b"},
+		{1, `there is no feed "g\u009b\u202e"`, "drop g\u009b\u202e"},
 	} {
 		wantFeed(t, n, step.status, step.text, step.line)
 	}
@@ -79,6 +80,7 @@ func TestFeedCreateSaysWhatIsDown(t *testing.T) {
 	a, b, ctrler := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	wantFeed(t, a, 0, "records", "create f --match x")
 	must(t, b.Kill())
+	wantFeed(t, a, 1, "there is no feed typo", "drop typo")
 	wantFeed(t, a, 1, "the change is stored, but group 2 has not confirmed it: see shardkv status, then repeat the command", "drop f")
 	must(t, b.Start())
 	wantFeed(t, a, 1, "there is no feed f", "drop f")
@@ -95,6 +97,7 @@ func TestFeedShowsItsLag(t *testing.T) {
 	setUsers(t, n, 0, 100, "x")
 	awaitStandbyProblem(t, n, `warning: the feed "changes" is`)
 	wantOutput(t, n, 0, "WRONGTYPE", "status")
+	wantFeed(t, n, 0, "5.0 MiB", "create changes --match user:* --size 5MiB")
 	wantOutput(t, n, 0, "The outboxes of feeds keep", "space")
 	label := fmt.Sprintf(`{feed="%d"}`, feedsAt(t, n)[0].ID)
 	series, err := n.Metrics(t.Context())

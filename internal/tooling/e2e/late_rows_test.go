@@ -118,11 +118,11 @@ var harmlessWhenLate = map[string]string{
 	"it concerns one pin or lease, which ends by itself":     "KindPin KindPages KindQuery KindLease KindRevoke KindMonitor monitor /v1/backup/renew /v1/backup/release",
 	"it names the config, round or log index that it is for": "KindChunks KindDrop KindRepair KindPromise KindCondemn",
 	"it is a hint, or news that the receiver puts in order": `KindHint KindSignOff KindWaitUpdate KindWaitNotify KindWaitYield KindPublish KindPublishPart KindGapNotice
-		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindCacheClaims KindCacheAccesses KindCacheRecency KindBackupHistory KindConfigured KindUsersChanged`,
-	"it names the permits that it replaces, and at worst gives one that expires": "KindStorePermits /v1/node/ok-to-stop",
-	"it names the term of each shard":                                            "/v1/standby/role /v1/standby/apply",
-	"the node that is asked does it, and nothing undoes it":                      "/v1/upgrade/finalize",
-	"it makes the calls of acl|setuser, config|set and /v1/caches/set":           "/v1/restore/settings",
+		KindEvents KindSentinel KindMapReaders KindCacheUse KindCacheReads KindCacheClaims KindCacheAccesses KindCacheRecency KindFeedReports KindBackupHistory KindConfigured KindUsersChanged`,
+	"it names the permits that it replaces, and at worst gives one that expires":         "KindStorePermits /v1/node/ok-to-stop",
+	"it names the term of each shard":                                                    "/v1/standby/role /v1/standby/apply",
+	"the node that is asked does it, and nothing undoes it":                              "/v1/upgrade/finalize",
+	"it makes the calls of acl|setuser, config|set, /v1/caches/set and /v1/feeds/create": "/v1/restore/settings",
 }
 
 // wantRowForEveryRequest looks at the calls between nodes, the routes that refuse GET, and the

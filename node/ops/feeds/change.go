@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"shardkv/internal/feed"
@@ -49,7 +50,9 @@ func (s *Service) admit(ctx context.Context, list feed.List, f feed.Feed) error 
 	switch {
 	case old != nil && !old.SameEntries(&f):
 		return api.Refused("the feed %s has other settings: drop it first", shown(f.Key))
-	case old == nil && len(list.Feeds) >= feed.MaxFeeds:
+	case old != nil: // Its limits can change while the stream cannot be read.
+		return nil
+	case len(list.Feeds) >= feed.MaxFeeds:
 		return api.Refused("a cluster can have %d feeds: drop one", feed.MaxFeeds)
 	case isCache:
 		return api.Refused("database %d is a cache, which could evict the stream: add --stream-db", kv.DBNumber(f.StreamDB))
@@ -72,16 +75,16 @@ func (s *Service) Drop(ctx context.Context, key string) error {
 	}
 	found := false
 	after, err := s.store(ctx, func(before feed.List) (feed.List, error) {
-		found = found || before.Find([]byte(key)) != nil
+		found = found || before.Find([]byte(key)) != nil // An earlier attempt may have removed it.
+		if !found {
+			return before, missing
+		}
 		return before.Without([]byte(key), time.Now().UnixMilli()), nil
 	})
-	if err == nil { // Even without the feed, since this may repeat a drop that was not confirmed.
-		err = s.await(ctx, after, Report.allShards)
+	if err != nil {
+		return err
 	}
-	if err == nil && !found {
-		return missing
-	}
-	return err
+	return s.await(ctx, after, Report.allShards)
 }
 
 // Replace leaves the cluster with these feeds alone. It does not wait for their streams, which a standby cannot write.
@@ -135,8 +138,8 @@ func (r Report) allShards() []int { return r.Shards }
 // shown quotes a key unless it is plain text.
 func shown(key []byte) string {
 	name := string(key[:min(len(key), feed.MaxKey)])
-	if strconv.CanBackquote(name) {
-		return name
+	if strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return strconv.Quote(name)
 	}
-	return strconv.Quote(name)
+	return name
 }
