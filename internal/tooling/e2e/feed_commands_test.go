@@ -15,7 +15,7 @@ import (
 func TestFeedCommands(t *testing.T) {
 	t.Parallel()
 	n := emptyNode(t, 8, 1, 2)
-	repliesTo(t, n, "RPUSH list x")
+	repliesTo(t, n, "RPUSH list x", "XADD orders 1-1 item x")
 	setCache(t, n, 3, 1<<20)
 	for _, step := range []struct {
 		status     int
@@ -34,6 +34,7 @@ func TestFeedCommands(t *testing.T) {
 		{2, "--keep", "create f --match x --keep 5"},
 		{2, "--size", "create f --match x --size 5%"},
 		{1, "list is a list: delete it, or choose another key", "create list --match x"},
+		{1, "orders is a stream: delete it, or choose another key", "create orders --match x"},
 		{1, "database 3 is a cache, which could evict the stream: add --stream-db", "create f --match x --db 3"},
 		{0, "24h0m and 1.0 GiB in database 4", "create f --match x --match y,z --db 3 --stream-db 4 --events del,evicted"},
 		{0, "168h0m and 1.0 GiB", "create f --match y,z --match x --db 3 --stream-db 4 --events evicted,del --keep 7d"},
@@ -55,6 +56,7 @@ func TestFeedCommands(t *testing.T) {
 	if got := fmt.Sprint(repliesTo(t, n, "SELECT 4", "TYPE f")); got != "[OK stream]" {
 		t.Errorf("after the drop: %s", got)
 	}
+	wantFeed(t, n, 0, "records", "create f --match other --db 4")
 }
 
 func TestFeedsNeedTheirClusterVersion(t *testing.T) {

@@ -57,14 +57,42 @@ func (s *Service) admit(ctx context.Context, list feed.List, f feed.Feed) error 
 	case isCache:
 		return api.Refused("database %d is a cache, which could evict the stream: add --stream-db", kv.DBNumber(f.StreamDB))
 	}
-	reply := s.cfg.Do(ctx, kv.Command{Op: kv.OpType, DB: f.StreamDB, Args: [][]byte{f.Key}})
-	switch found := string(reply.Data); {
-	case reply.Kind == kv.Error:
-		return api.Unavailable("cannot read %s, nothing was changed (%s): see shardkv status", shown(f.Key), found)
-	case found != "none" && found != kv.Stream.String():
-		return api.Refused("%s is a %s: delete it, or choose another key", shown(f.Key), found)
+	return s.checkStream(ctx, f)
+}
+
+// checkStream accepts a missing key, an empty stream, and one that a feed has filled. A program's own entries would be trimmed.
+func (s *Service) checkStream(ctx context.Context, f feed.Feed) error {
+	reply := s.read(ctx, f.StreamDB, "TYPE", string(f.Key))
+	found := string(reply.Data)
+	if found == kv.Stream.String() {
+		reply = s.read(ctx, f.StreamDB, "XRANGE", string(f.Key), "-", "+", "COUNT", "1")
 	}
-	return nil
+	switch {
+	case reply.Kind == kv.Error:
+		return api.Unavailable("cannot read %s, nothing was changed (%s): see shardkv status", shown(f.Key), reply.Data)
+	case found == "none":
+		return nil
+	case found == kv.Stream.String() && (len(reply.Items) == 0 || isFeedEntry(reply.Items[0].Items[1].Items)):
+		return nil
+	}
+	return api.Refused("%s is a %s: delete it, or choose another key", shown(f.Key), found)
+}
+
+func isFeedEntry(fields []kv.Reply) bool {
+	return len(fields) == 4 && string(fields[0].Data) == "event" && slices.Contains([]string{"key", "reason"}, string(fields[2].Data))
+}
+
+func (s *Service) read(ctx context.Context, db uint8, words ...string) kv.Reply {
+	var args [][]byte
+	for _, word := range words {
+		args = append(args, []byte(word))
+	}
+	cmd, err := kv.Parse(args)
+	if err != nil {
+		return kv.ErrorOf(err).Reply()
+	}
+	cmd.DB = db
+	return s.cfg.Do(ctx, cmd)
 }
 
 // Drop removes a feed, and leaves its stream. It returns once no shard records for it.
