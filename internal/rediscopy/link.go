@@ -138,7 +138,7 @@ func (l *link) scanRedis(ctx context.Context, nodes survey, kind string, visit v
 // scan calls fn with the pages of one database on each node.
 func (s survey) scan(ctx context.Context, db int, kind string, fn func(names []string) error) error {
 	for addr, p := range s {
-		node := p.server.openNode(addr, db, noLimit)
+		node := p.client.server.openNode(addr, db, noLimit)
 		err := node.scan(ctx, kind, fn)
 		if node.Close(); err != nil {
 			return err

@@ -27,9 +27,9 @@ type survey map[string]primary
 
 // primary is one node's part of a survey.
 type primary struct {
-	client
-	info  fields // INFO, with commandstats
-	slots string // the node's own view of them; empty outside a cluster
+	client client // not embedded, since each embedding compiles its 700 methods again
+	info   fields // INFO, with commandstats
+	slots  string // the node's own view of them; empty outside a cluster
 
 	slotsHidden bool // the user may not run CLUSTER NODES
 }
@@ -115,11 +115,11 @@ func countSlots(ranges string) (n int) {
 
 // incomplete says why the node may not have, or not show, all of its keys.
 func (p primary) incomplete(addr string) error {
-	name := fmt.Sprintf("the %s %s", p.server.role, printable(addr))
+	name := fmt.Sprintf("the %s %s", p.client.server.role, printable(addr))
 	switch {
 	case p.info["loading"] == "1" || p.info["async_loading"] == "1":
 		return fmt.Errorf("%s %w", name, errLoading)
-	case p.isReplica() && p.server.isCluster():
+	case p.isReplica() && p.client.server.isCluster():
 		return unstable(name + " is no longer a primary: wait until the failover has ended")
 	case p.isReplica() && p.info["master_link_status"] != "up":
 		return unstable(name + " is a replica that is not in sync with its primary: wait for it, name the primary, or accept what it has with REPLICAOF NO ONE")
@@ -177,7 +177,7 @@ func (s survey) disturbance(before survey, db int) error {
 			what = p.disturbance(old, db)
 		}
 		if what != "" {
-			return unstable(fmt.Sprintf("the %s %s %s meanwhile", old.server.role, printable(addr), what))
+			return unstable(fmt.Sprintf("the %s %s %s meanwhile", old.client.server.role, printable(addr), what))
 		}
 	}
 	return nil
@@ -192,7 +192,7 @@ func (p primary) disturbance(old primary, db int) string {
 	// A primary changes this id whenever it gets its first replica.
 	case p.isReplica() && old.info["master_replid"] != p.info["master_replid"] && old.info["master_replid"] != p.info["master_replid2"]:
 		return "has been given other data by its primary"
-	case p.slots != old.slots, p.server.isCluster() && p.ran(old, "migrate", "cluster|migrateslots", "cluster|migration"):
+	case p.slots != old.slots, p.client.server.isCluster() && p.ran(old, "migrate", "cluster|migrateslots", "cluster|migration"):
 		return "has been resharded"
 	case p.ran(old, "swapdb"):
 		return "has swapped databases"
@@ -215,7 +215,7 @@ func (s survey) written(ctx context.Context, before survey) bool {
 			continue
 		}
 		// A save resets that counter. The calls also count writes that changed nothing.
-		if writes, err := p.writeCommands(ctx, p.commandsSince(old)); err != nil || len(writes) > 0 {
+		if writes, err := p.client.writeCommands(ctx, p.commandsSince(old)); err != nil || len(writes) > 0 {
 			return true
 		}
 	}
@@ -258,7 +258,7 @@ func (s survey) databases(db int) []int {
 		for n := range p.keyspace() {
 			found[n] = true
 		}
-		for n := range p.server.databases {
+		for n := range p.client.server.databases {
 			found[n] = true
 		}
 	}

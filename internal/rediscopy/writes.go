@@ -51,7 +51,7 @@ type writePoller struct {
 }
 
 type polledNode struct {
-	client
+	client client
 	failed time.Time
 }
 
@@ -70,7 +70,7 @@ func newWritePoller(s *server, keys glob.Filter) *writePoller {
 
 func (p *writePoller) close() {
 	for _, node := range p.nodes {
-		node.Close()
+		node.client.Close()
 	}
 }
 
@@ -118,7 +118,7 @@ func (p *writePoller) node(addr string) *polledNode {
 
 // writes returns nil if the node does not give that section.
 func (n *polledNode) writes(ctx context.Context, ask command) fields {
-	text, err := n.do(ctx, ask...).Text()
+	text, err := n.client.do(ctx, ask...).Text()
 	if err != nil || !strings.Contains(text, "# Writes") {
 		return nil
 	}
