@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"net/url"
 
 	"shardkv/internal/adminapi"
@@ -71,6 +72,9 @@ func (s *Status) laggingFeeds() (warnings []string) {
 		why := "its stream's group is slower than the writers: narrow its patterns or events"
 		if f.Error != "" {
 			why = fmt.Sprintf("the last delivery failed: %.200q", f.Error)
+		}
+		if strings.HasPrefix(f.Error, "WRONGTYPE") {
+			why += "; delete or rename its key"
 		}
 		warnings = append(warnings, fmt.Sprintf("the feed %s is %.0f s behind, since %s", f.Name(), f.LagSeconds, why))
 	}
