@@ -25,6 +25,9 @@ func PromoteAsIs(ctx context.Context, o Options) (p Promotion, err error) {
 			p.AlreadyOpen = p == Promotion{}
 			return nil
 		}
+		if s.Shards.Role() == standby.Deposed {
+			return errDeposed
+		}
 		if !s.Shards.HasWrites() {
 			p = Promotion{Point: pointTime(s.Shards.Oldest()), WritesLost: true, HalfApplied: !s.Shards.Whole() && s.Shards.Newest().Number > 0}
 		}

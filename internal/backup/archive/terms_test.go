@@ -305,6 +305,17 @@ func TestOpeningAsIsAfterTheSuccessorStaysOpen(t *testing.T) {
 	})
 }
 
+func TestReplacedPrimaryDoesNotOpenAsIs(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		s.forced = true
+		s.promoteWith(s.west, true)
+		s.followBoth()
+		_, err := PromoteAsIs(s.ctx, s.east)
+		s.wantError(err, "--discard")
+		s.wantOpen(s.primary)
+	})
+}
+
 func TestNewFilesWaitForBothSites(t *testing.T) {
 	for _, old := range []string{"east", "west"} {
 		withTwoSites(t, func(s *twoSites) {
