@@ -23,7 +23,7 @@ func TestRecordsAreUnchanged(t *testing.T) {
 	formattest.Bytes(t, binary.BigEndian.AppendUint64(nil, checksum.Sum64()), "\x81\x85)\x81\xc1\x8a\xc3L")
 
 	once := &kv.Once{Key: []byte("name"), Number: 1, Checksum: 2, Window: 3, Commands: 4, Waits: true}
-	formattest.Bytes(t, kv.Env{}.Record(once, kv.IntReply(5)).Value.Data, "\x01\x00\x00\x00\x00\x00\x00\x00\x02\x02\n")
+	formattest.Bytes(t, kv.Env{}.Record(once, kv.IntReply(5), 0).Value.Data, "\x01\x00\x00\x00\x00\x00\x00\x00\x02\x02\n")
 
 	cmd := kv.Command{Op: kv.OpDel, DB: 6, Origin: 7, Once: once, Args: [][]byte{[]byte("key")}}
 	read := func(r *wire.Reader) kv.Command {
