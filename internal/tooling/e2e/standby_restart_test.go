@@ -44,6 +44,7 @@ func TestOnlyNodesWithReplicasKeepAPrimaryOpen(t *testing.T) {
 	must(t, cluster.Start(a, b))
 	awaitStandbyProblem(t, a, "shardkv standby open")
 	awaitSite(t, a, func(s backup.Site) bool { return !s.Shards.AnyOpen() })
+	awaitStandbyProblem(t, gateway, "shardkv standby open") // It refuses walks once it has the reports.
 	wantClosedToClients(t, gateway)
 }
 
