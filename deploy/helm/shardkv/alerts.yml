@@ -202,3 +202,19 @@ groups:
         annotations:
           summary: "The standby has no point of the last 5 minutes"
           description: shardkv status at the standby says why it cannot go on.
+
+      - alert: ShardkvFeedBehind
+        expr: max by (job, feed) (shardkv_feed_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Events of feed {{ $labels.feed }} take over a minute to reach its stream"
+          description: shardkv status names the feed and says why.
+
+      # The counter goes with the leader of the stream's group, so increase() would miss an election.
+      - alert: ShardkvFeedReset
+        expr: max by (job, feed) (shardkv_feed_resets_total) > max by (job, feed) (shardkv_feed_resets_total offset 15m)
+        labels: {severity: warning}
+        annotations:
+          summary: "Feed {{ $labels.feed }} has had a reset, so its readers start over"
+          description: shardkv feed list names the stream, and its reset entries give the reason.
