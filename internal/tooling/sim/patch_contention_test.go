@@ -5,9 +5,8 @@ import "testing"
 func TestPatchPipelineOrder(t *testing.T) {
 	const disorder = "in strict order"
 	killPatchesIn(t, "shardkv/node", "TestPipelinesKeepTheirOrder", []patch{
-		{"writes of several shards share a round", "internal/kv/round.go", "	if ordered {", "	if false {", disorder},
-		// The way of ordered reads would still send such a round group by group.
-		{also, "node/router/pipeline.go", "p.round.Scattered():", "p.round.Scattered() && !p.cmds[p.from].IsWrite():", ""},
+		{"writes of several shards share a round", "node/router/pipeline.go", "\tp := pipeline{c: c,",
+			"\topt.Ordered = opt.Ordered && !slices.ContainsFunc(cmds, kv.Command.IsWrite)\n\tp := pipeline{c: c,", disorder},
 		{"reads of several groups are not checked", "node/router/ordered_reads.go", "if p.opt.ReadOnly && p.c.r.cfg.MaxStaleness > 0 {", "if true {", disorder},
 	})
 }

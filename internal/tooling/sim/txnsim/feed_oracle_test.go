@@ -3,9 +3,11 @@ package txnsim
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"shardkv/group/machine"
+	"shardkv/internal/feed"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/migrate"
@@ -200,10 +202,15 @@ func (w *feedWorld) checkRows() {
 				}
 			}
 			key := frozenCopy{g.gid, s, held}
-			if before, seen := w.frozen[key]; seen && before != string(text) {
+			before, seen := w.frozen[key]
+			if seen && before != string(text) {
 				w.fail("FROZEN", "group %d has changed the frozen shard %d", g.gid, s)
 			}
 			w.frozen[key] = string(text)
+			if !seen && held.Status == migrate.BePulling { // By chance, a late trim seldom comes just then.
+				mark := feed.Run{Shard: s, Position: feed.Position{Epoch: math.MaxInt64}}
+				g.commit(machine.EncodeRelayed(0, feed.Delivery{ID: w.lists[0].Feeds[0].ID, Runs: []feed.Run{mark}}))
+			}
 		}
 	}
 }
