@@ -34,7 +34,7 @@ func BenchmarkFeedCost(b *testing.B) {
 				plain += measureRequests(b, c, load.depth, false, set).cpu
 				wantFeed(b, n, 0, "records", "create changes --match "+load.pattern)
 				fed += measureRequests(b, c, load.depth, false, set).cpu
-				lag = max(lag, feedsAt(b, n)[0].LagSeconds) // So much of the feed's work is not counted.
+				lag = max(lag, feedsAt(b, n)[0].LagSeconds)  // So much of the feed's work is not counted.
 				wantFeed(b, n, 0, "dropped", "drop changes") // The stream stays, since deleting it would burden the next round.
 			}
 			b.ReportMetric(plain/rounds*1e6, "µs-plain")
