@@ -224,7 +224,7 @@ func TestPromotionAtAFullFolder(t *testing.T) {
 	mount := t.TempDir()
 	err := syscall.Mount("points", mount, "tmpfs", 0, "size=2m")
 	if errors.Is(err, syscall.EPERM) {
-		t.Skip("only root can mount a small disk")
+		t.Fatal("run this test as root, since it mounts a small disk")
 	}
 	must(t, err)
 	t.Cleanup(func() { must(t, syscall.Unmount(mount, syscall.MNT_DETACH)) })
