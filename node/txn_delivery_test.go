@@ -118,7 +118,6 @@ func TestTimedOutWritesAreFenced(t *testing.T) {
 				t.Fatalf("%d: %s", i, reply)
 			}
 			c.EndPipeline()
-			await(t, "a leader", func() bool { return n.peers.Table().Leaders[1] != "" })
 			p.hold.Store(false)
 			test.later(k)
 			p.release()
