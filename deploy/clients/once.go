@@ -13,6 +13,7 @@
 //
 //   - A command gets [ErrUnknown] if it still fails a minute after it was first sent, or if it is a PUBLISH or a flush
 //     outside a transaction and fails once it is sent. The outcome is also unknown if its context ends.
+//     A blocking command's wait counts, so give it a timeout of a few seconds and send it in a loop.
 //   - A repeated write whose reply exceeded 64 KiB gets ONCELONG. It has run, but its reply is lost.
 //   - A pipeline is repeated from its first failed command. Later writes that have already run stay
 //     ahead of that one, and a repeated read may see them.
@@ -24,7 +25,9 @@
 //   - Once a Tx has lost its connection, its commands use the pool for pipelines. So do not turn that
 //     pool off, and let a blocking command of a Tx wait less than ReadTimeout.
 //   - Reads bypass the client-side cache.
-//   - It does not cover ClusterClient, Ring, FullDuplex, CLIENT, or SELECT or MULTI sent as single commands.
+//   - It refuses a pipeline or transaction with SELECT, AUTH, HELLO or RESET.
+//   - It refuses FullDuplex. If that is not in the client's options, each command runs and then gets the error.
+//   - It does not cover ClusterClient, Ring, CLIENT, or SELECT or MULTI sent as single commands.
 package once
 
 import (
@@ -34,7 +37,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"os"
 	"slices"
@@ -60,6 +62,8 @@ var (
 	ErrUnknown = errors.New("once: the outcome is unknown")
 	// ErrNotRun says that a failure has kept a transaction from running, and that it never will.
 	ErrNotRun = errors.New("once: the connection failed, and the transaction has not run")
+
+	errFullDuplex = errors.New("once: FullDuplex sends commands before they get their prefix: turn it off")
 )
 
 // Enable adds a hook to client and returns client. Call it before the client is used, and after
@@ -69,7 +73,7 @@ func Enable(client *redis.Client) *redis.Client {
 		return client
 	}
 	if auto := client.Options().AutoPipelineOptions; auto != nil && auto.FullDuplex {
-		panic("once: FullDuplex sends commands before they get their prefix: turn it off")
+		panic(errFullDuplex)
 	}
 	client.Options().MaxRetries = 0 // go-redis would repeat any command, however late.
 	h := &hook{client: client}
@@ -102,6 +106,9 @@ func (h *hook) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 		defer release(prefix)
 		covered := cover(prefix, cmd)
 		err := retry(ctx, []redis.Cmder{covered}, func(ctx context.Context) error { return next(ctx, covered) })
+		if !covered.sent && (err == nil || errors.Is(err, redis.Nil)) { // The reply is to the bare command.
+			return errFullDuplex
+		}
 		if !watching.Load() || !isBroken(err) {
 			return err
 		}
@@ -123,6 +130,11 @@ func (h *hook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Process
 	return func(ctx context.Context, cmds []redis.Cmder) error {
 		if !slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return !isHandshake(cmd) }) {
 			return next(ctx, cmds)
+		}
+		if i := slices.IndexFunc(cmds, isStateful); i >= 0 {
+			err := fmt.Errorf("once: a pipeline with %s cannot be repeated: use another client", strings.ToUpper(nameOf(cmds[i])))
+			setErrors(cmds, err)
+			return err
 		}
 		if cmds[0].Name() != "multi" || cmds[len(cmds)-1].Name() != "exec" {
 			return pipeline(ctx, next, cmds)
@@ -176,7 +188,8 @@ func (h *hook) transaction(ctx context.Context, next redis.ProcessPipelineHook, 
 			return next(ctx, covered)
 		})
 	}
-	inTime, stop := context.WithDeadline(ctx, newDeadline())
+	deadline := newDeadline()
+	inTime, stop := context.WithDeadline(ctx, deadline)
 	defer stop()
 	err := next(ctx, covered)
 	if !isTransient(err) && !isBroken(err) {
@@ -186,6 +199,9 @@ func (h *hook) transaction(ctx context.Context, next redis.ProcessPipelineHook, 
 	// The watches are gone, so the transaction may be repeated only to get its stored reply.
 	queued := cmds[1:exec]
 	err = h.cancel(inTime, prefix, queued)
+	if time.Now().After(deadline) {
+		err = context.DeadlineExceeded // A late script may have missed the transaction's record.
+	}
 	switch {
 	case redis.HasErrorPrefix(err, "ONCE "):
 		repeat := h.client.TxPipeline()
@@ -244,17 +260,12 @@ func setErrors(cmds []redis.Cmder, err error) {
 func retry(ctx context.Context, cmds []redis.Cmder, attempt func(context.Context) error) error {
 	deadline := newDeadline()
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		start := time.Now()
 		err := attempt(ctx)
 		if errors.Is(err, redis.ErrClosed) && isClosed(attempt) {
 			return err
 		}
 		if !isTransient(err) {
 			return explain(err)
-		}
-		// A blocking command has not been failing for as long as it was meant to wait.
-		if excess := time.Since(start) - Limit/2; len(cmds) == 1 && excess > 0 && excess < waitOf(cmds[0]) {
-			deadline = newDeadline()
 		}
 		select {
 		case <-time.After(pause):
@@ -279,25 +290,6 @@ func explain(err error) error {
 		return errors.New("once: this server is not shardkv: set ONCE_OFF=1 in the environment")
 	}
 	return err
-}
-
-// waitOf returns how long a command asks to block.
-func waitOf(cmd redis.Cmder) time.Duration {
-	var timeout string
-	switch words := wordsOf(cmd); nameOf(cmd) {
-	case "blpop", "brpop", "brpoplpush", "blmove", "bzpopmin", "bzpopmax":
-		timeout = lower(words[len(words)-1]) + "s"
-	case "blmpop", "bzmpop":
-		timeout = lower(words[min(1, len(words)-1)]) + "s"
-	case "xread", "xreadgroup":
-		block := slices.IndexFunc(words[:len(words)-1], func(word any) bool { return lower(word) == "block" })
-		timeout = lower(words[block+1]) + "ms"
-	}
-	wait, err := time.ParseDuration(timeout)
-	if err == nil && wait == 0 {
-		return math.MaxInt64
-	}
-	return wait
 }
 
 // isClosed says whether ErrClosed is about the client, and not about a new connection or a sentinel's
@@ -328,6 +320,11 @@ func isBroken(err error) bool {
 // isHandshake says whether go-redis may send the command to set up a connection, where it cannot be repeated.
 func isHandshake(cmd redis.Cmder) bool {
 	return slices.Contains([]string{"hello", "auth", "select", "readonly", "client"}, cmd.Name())
+}
+
+// isStateful says whether a repeat after the command would have another database or user.
+func isStateful(cmd redis.Cmder) bool {
+	return slices.Contains([]string{"select", "auth", "hello", "reset"}, nameOf(cmd))
 }
 
 // prefixed is a command with other arguments. The command inside still gets the reply.

@@ -18,12 +18,14 @@
 // - A command that still fails a minute after it was first sent gets an OutcomeUnknownError. So does a
 //   PUBLISH or a flush outside a transaction, if it fails once it is sent. It has then run once or not at all.
 //   The same holds after `commandTimeout`, and if the client ends because `retryStrategy` gives up.
+//   A blocking command's wait counts, so give it a timeout of a few seconds and send it in a loop.
 // - A repeated write whose reply exceeded 64 KiB gets ONCELONG. It has run, but its reply is lost.
 // - Writes that were sent behind a failed command and have already run stay ahead of it, and a
 //   repeated read may see them.
 // - Only `failoverDetector` or `socketTimeout` frees the client from a frozen node.
 // - The client still emits "error" when a connection fails.
-// - It refuses Redis.Cluster and `blockingTimeout`.
+// - It refuses Redis.Cluster and `blockingTimeout`, and a transaction with SELECT, AUTH or another command
+//   that changes the connection.
 
 import { randomUUID } from "node:crypto";
 import { Command } from "ioredis";
@@ -148,8 +150,8 @@ class Sender {
   #copies = new Set();
   /** @type {WeakSet<Command>} Stateful commands that ioredis has got, and may send again. */
   #handedOver = new WeakSet();
-  /** @type {object | undefined} The last socket on which ioredis has sent its first commands. */
-  #greeted;
+  /** The last status that ioredis has emitted. It does so a tick after it has set it. */
+  #emitted;
   /** @type {Command[] | undefined} The commands since MULTI. */
   #transaction;
   /** @type {number | undefined} The value of #failures at the first WATCH. */
@@ -166,7 +168,10 @@ class Sender {
     this.#redis = redis;
     this.#limitMs = limitMs;
     this.#sendCommand = redis.sendCommand.bind(redis);
-    redis.prependListener("connect", () => (this.#greeted = redis.stream));
+    this.#emitted = redis.status;
+    for (const status of /** @type {const} */ (["connect", "ready", "close"])) {
+      redis.prependListener(status, () => (this.#emitted = status));
+    }
     redis.on("ready", () => this.#flush());
     redis.on("close", () => this.#dropCopies());
     redis.on("end", () => this.#rejectAll(new ConnectionClosed()));
@@ -184,7 +189,7 @@ class Sender {
       if (this.#copies.has(command)) this.#sendCommand(command);
     } else if (this.#handedOver.has(command)) {
       this.#sendCommand(command);
-    } else if (!pipeline && this.#isHandshake(command)) {
+    } else if (!pipeline && this.#isSetUp(command)) {
       command.promise.catch((error) => hasMessage(error, /^(WRONGPASS|NOAUTH) /) && this.#rejectAll(error));
       this.#sendCommand(command);
     } else if (this.#transaction || hasName(command, "multi")) {
@@ -196,12 +201,17 @@ class Sender {
     }
   }
 
-  /** @param {Command} command */
-  #isHandshake(command) {
-    const { status, stream } = this.#redis;
+  /**
+   * Says whether ioredis sends the command to set up a connection. It restores the database and the
+   * subscriptions before it emits "connect" or "ready". The program's own must wait for their turn.
+   * @param {Command} command
+   */
+  #isSetUp(command) {
+    const { status } = this.#redis;
+    const restoring = status !== this.#emitted;
+    if (status === "ready") return restoring && STATEFUL.test(command.name);
     if (status !== "connect" || !HANDSHAKE.test(command.name)) return false;
-    // ioredis sends its own SELECT before it emits "connect". The program's must wait for its turn.
-    return !hasName(command, "select") || this.#greeted !== stream;
+    return restoring || !hasName(command, "select");
   }
 
   /**
@@ -215,11 +225,23 @@ class Sender {
       const watchedAt = hasName(command, "exec") ? this.#watchedAt : undefined;
       this.#transaction = undefined;
       this.#watchedAt = undefined;
-      this.#submit({ commands, pipeline, watchedAt });
+      const stateful = commands.map((queued) => String(wordsOf(queued)[0])).find((name) => STATEFUL.test(name));
+      if (stateful) this.#refuse(commands, stateful);
+      else this.#submit({ commands, pipeline, watchedAt });
     } else if (!pipeline) {
       // The program may wait for this reply before it sends EXEC.
       command.resolve(queuedReply(command));
     }
+  }
+
+  /**
+   * Refuses a transaction whose repeat would meet another database, user or mode.
+   * @param {Command[]} commands
+   * @param {string} name
+   */
+  #refuse(commands, name) {
+    this.#finish({ commands }, new Error(`once: a transaction with ${name.toUpperCase()} cannot be repeated: send that before MULTI`));
+    this.#redis.unwatch().catch(() => {}); // A failure ends the watches too.
   }
 
   /** @param {Request} request */
@@ -238,7 +260,7 @@ class Sender {
       const [command] = request.commands;
       const stateful = STATEFUL.test(command.name);
       const offline = this.#redis.status !== "ready" || !this.#redis.stream.writable;
-      const overdue = (offline || request.sequence) && Date.now() > Number(request.deadline);
+      const overdue = (offline || request.sequence) && isLate(request);
       const timedOut = !stateful && request.commands.at(-1)?.isSettled;
       if (overdue || timedOut) {
         this.#failures++; // It may be a WATCH.
@@ -251,6 +273,7 @@ class Sender {
       if (held || this.#failed.length > 0) break;
       this.#waiting.delete(request);
       if (stateful) {
+        command.pipelineIndex = undefined; // ioredis would abort the rest of a pipeline after a lost connection.
         this.#handedOver.add(command);
         this.#sendCommand(command);
       } else {
@@ -277,8 +300,7 @@ class Sender {
   /** @param {Request} request */
   async #run(request) {
     const [command] = request.commands;
-    const start = Date.now();
-    if (!request.sequence) request.deadline = start + this.#limitMs;
+    if (!request.sequence) request.deadline = Date.now() + this.#limitMs;
     this.#running.add(request);
     request.results = await this.#attempt(request);
     if (!this.#running.delete(request)) return; // The client has ended.
@@ -286,9 +308,6 @@ class Sender {
     const behindFailure = request.pipeline && request.pipeline === this.#failed.at(-1)?.pipeline;
     const failed = behindFailure || isTransient(reasonOf(request.results.at(-1)));
     if (failed && !UNREPEATABLE.test(String(wordsOf(command)[0]))) {
-      // A blocking command has not been failing for as long as it was meant to wait.
-      const excess = Date.now() - start - this.#limitMs / 2;
-      if (excess > 0 && excess < waitOf(command)) request.deadline = Date.now() + this.#limitMs;
       this.#failures++;
       this.#failed.push(request);
     } else {
@@ -307,28 +326,48 @@ class Sender {
     request.sequence ??= takeSequence();
     const own = commands.findLast((command) => hasName(command, "once"));
     const prefix = own ? own.args.slice(0, 2) : [request.sequence.id, request.sequence.number];
-    if (watchedAt !== undefined && watchedAt !== this.#failures) return this.#resolveWatched(commands, prefix);
+    if (watchedAt !== undefined && watchedAt !== this.#failures) return this.#resolveWatched(request, prefix);
     return this.#transmit(commands, prefix, repeated);
   }
 
   /**
-   * Ends a transaction whose watches may be gone. An empty script takes its number, in the shard of its
-   * first key, so that it can never run. If it already has, it is repeated to get its stored reply.
-   * @param {Command[]} commands
+   * Ends a transaction whose watches may be gone. If it has run, it is repeated to get its stored reply.
+   * @param {Request} request
    * @param {Prefix} prefix
    * @returns {Promise<Result[]>}
    */
-  async #resolveWatched(commands, prefix) {
+  async #resolveWatched(request, prefix) {
+    const { commands } = request;
     try {
-      await this.#call("unwatch", []);
-      const keys = await this.#firstKey(commands.slice(1, -1));
-      await this.#call("once", [...prefix, "eval", "return 0", keys.length, ...keys]);
-      return commands.map((command) => ({ status: "fulfilled", value: hasName(command, "exec") ? null : queuedReply(command) }));
+      const cancelled = await this.#cancel(commands, prefix);
+      // A late script may have missed the transaction's record.
+      if (isLate(request)) throw new OutcomeUnknownError("once: the outcome is unknown: the node has answered too late");
+      if (cancelled) {
+        return commands.map((command) => ({ status: "fulfilled", value: hasName(command, "exec") ? null : queuedReply(command) }));
+      }
     } catch (reason) {
-      if (!hasMessage(reason, /^ONCE /)) return commands.map(() => ({ status: "rejected", reason }));
+      return commands.map(() => ({ status: "rejected", reason }));
     }
     this.#failures++; // This EXEC also ends any watch that has begun meanwhile.
     return this.#transmit(commands, prefix, true);
+  }
+
+  /**
+   * Makes sure that a transaction never runs, or returns false if it already has.
+   * An empty script takes the transaction's number, in the shard of its first key.
+   * @param {Command[]} commands
+   * @param {Prefix} prefix
+   */
+  async #cancel(commands, prefix) {
+    await this.#call("unwatch", []);
+    const keys = await this.#firstKey(commands.slice(1, -1));
+    try {
+      await this.#call("once", [...prefix, "eval", "return 0", keys.length, ...keys]);
+      return true;
+    } catch (error) {
+      if (hasMessage(error, /^ONCE /)) return false;
+      throw error;
+    }
   }
 
   /**
@@ -388,7 +427,7 @@ class Sender {
   /**
    * Gives the program the results of a request's last attempt.
    * @param {Request} request
-   * @param {Error} [cause] Why the client has given up all its requests.
+   * @param {Error} [cause] Why the client has given it up.
    */
   #finish({ commands, results, sequence }, cause) {
     if (sequence) idle.push(sequence);
@@ -436,18 +475,11 @@ function explain(cause) {
   return new Error("once: this server is not shardkv: set ONCE_OFF=1 in the environment", { cause });
 }
 
-/**
- * Returns the milliseconds for which a command asks to block.
- * @param {Command} command
- */
-function waitOf(command) {
-  const [name, ...args] = wordsOf(command);
-  const timeout = new Command(String(name), args).extractBlockingTimeout();
-  return timeout === 0 ? Infinity : (timeout ?? 0);
-}
-
 /** @type {(command: Command) => Command["args"]} Returns the name and the arguments behind the program's own prefix. */
 const wordsOf = (command) => (hasName(command, "once") ? command.args.slice(2) : [command.name, ...command.args]);
+
+/** @type {(request: Request) => boolean} */
+const isLate = (request) => Date.now() > Number(request.deadline);
 
 /** @type {(result: Result | undefined) => Error | undefined} */
 const reasonOf = (result) => (result?.status === "rejected" ? result.reason : undefined);

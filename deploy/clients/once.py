@@ -16,17 +16,18 @@ What it cannot cover:
 
 - A command that still fails a minute after it was first sent raises OutcomeUnknownError. So does a
   PUBLISH or a flush outside a transaction, if it fails once it is sent. It has then run once or not at all.
+  A blocking command's wait counts, so give it a timeout of a few seconds and send it in a loop.
 - A repeated write whose reply exceeded 64 KiB raises ONCELONG. It has run, but its reply is lost.
 - A pipeline is repeated from its first failed command. Later writes that have already run stay
   ahead of that one, and a repeated read may see them.
 - Only `socket_timeout` frees the client from a frozen node. Blocking commands must wait less than that.
 - Reads bypass the client-side cache.
+- It refuses a pipeline or transaction with SELECT, AUTH, HELLO or RESET.
 - It does not cover redis.asyncio, RedisCluster, `client.client()`, SELECT or MULTI sent as single
   commands, or code that takes connections from the pool itself, as Celery does.
 """
 
 import copy
-import math
 import os
 import re
 import time
@@ -52,6 +53,7 @@ _MAX_KEY_BYTES = 32 << 10  # A script may list something longer as a key, but th
 _ENDS_CONNECTION = (exceptions.ConnectionError, exceptions.TimeoutError, exceptions.ReadOnlyError)
 _WATCH_ENDED = "A failure ended the watch, and the transaction has not run."
 _UNREPEATABLE = {"PUBLISH", "SPUBLISH", "FLUSHDB", "FLUSHALL"}  # ONCE would not keep these from running again.
+_STATEFUL = {"SELECT", "AUTH", "HELLO", "RESET"}  # After these, a repeat would have another database or user.
 
 type _Prefix = tuple[Any, ...]  # ONCE, an id and a number
 type _Command = tuple[tuple[Any, ...], dict[str, Any]]  # arguments and options, as a Pipeline holds them
@@ -80,7 +82,7 @@ def once[Client: redis.Redis](client: Client, limit: float = 60) -> Client:
             return pipeline(transaction=False).pipeline_execute_command(*args, **options).execute()[0]
         with _prefixes(1) as [prefix]:
             args, options = _cover(prefix, (args, options))
-            return _Attempts(client, limit, args).run(lambda: execute(*args, **options))
+            return _Attempts(client, limit).run(lambda: execute(*args, **options))
 
     def pipeline(transaction: bool = True, shard_hint: Any = None) -> Pipeline:
         return _Pipeline(client, transaction, shard_hint, limit)
@@ -160,12 +162,15 @@ class _Pipeline(Pipeline):
         with _prefixes(1) as [prefix]:
             if args[0] not in {"WATCH", *self.UNWATCH_COMMANDS}:  # Pipeline looks for these names.
                 args, options = _cover(prefix, (args, options))
-            return _Attempts(self, self._limit, args).run(attempt)
+            return _Attempts(self, self._limit).run(attempt)
 
     def execute(self, raise_on_error: bool = True) -> list[Any]:
         commands = self.command_stack
         if not commands and not self.watching:
             return []
+        if stateful := _STATEFUL.intersection(_name(args) for args, _ in commands):
+            self.reset()
+            raise exceptions.DataError(f"once: a pipeline with {min(stateful)} cannot be repeated: use another client")
         atomic = self.transaction or self.explicit_transaction
         send = partial(self._send, self.scripts, atomic)
         if atomic:
@@ -247,7 +252,9 @@ class _Pipeline(Pipeline):
                 if (replies := attempts.run(send_watched)) is not None:
                     return replies
                 # The watches are gone, so the transaction may be repeated only to get its stored reply.
-                if attempts.run(lambda: self._cancel(prefix, covered)):
+                cancelled = attempts.run(lambda: self._cancel(prefix, covered))
+                attempts.check_deadline()  # A late script may have missed the transaction's record.
+                if cancelled:
                     raise exceptions.WatchError(_WATCH_ENDED)
             return attempts.run(lambda: send(covered))
 
@@ -302,19 +309,6 @@ def _name(args: Sequence[Any]) -> str:
     return _upper(_words(args)[0])
 
 
-def _wait(args: Sequence[Any]) -> float:
-    """Returns the seconds for which a command asks to block."""
-    words = [_upper(word) for word in _words(args)]
-    match words:
-        case ["BLPOP" | "BRPOP" | "BRPOPLPUSH" | "BLMOVE" | "BZPOPMIN" | "BZPOPMAX", *_, seconds]:
-            return float(seconds) or math.inf
-        case ["BLMPOP" | "BZMPOP", seconds, *_]:
-            return float(seconds) or math.inf
-        case ["XREAD" | "XREADGROUP", *_] if block := re.search(r" BLOCK (\d+) ", " ".join(words)):
-            return int(block[1]) / 1000 or math.inf
-    return 0
-
-
 def _cover(prefix: _Prefix, command: _Command) -> _Command:
     """Puts the prefix before a command, unless the program has given it one."""
     args, options = command
@@ -349,10 +343,8 @@ _attempting = ContextVar("attempting", default=False)
 class _Attempts:
     """The attempts at one command, pipeline or transaction. They end before its records can be gone."""
 
-    def __init__(self, client: redis.Redis, limit: float, args: Sequence[Any] = ()) -> None:
+    def __init__(self, client: redis.Redis, limit: float) -> None:
         self._client = client
-        self._limit = limit
-        self._args = args
         self._deadline = time.time() + limit  # The monotonic clock stops while the host is suspended.
         self._pause = _FIRST_PAUSE
         self.failure: BaseException | None = None
@@ -361,7 +353,6 @@ class _Attempts:
         while True:
             if self.failure:
                 self._prepare_repeat()
-            start = time.time()
             try:
                 with _attempting.set(True):
                     return attempt()
@@ -370,9 +361,10 @@ class _Attempts:
                     _explain(error)
                     raise
                 self.failure = error
-            # A blocking command has not been failing for as long as it was meant to wait.
-            if 0 < time.time() - start - self._limit / 2 < _wait(self._args):
-                self._deadline = time.time() + self._limit
+
+    def check_deadline(self) -> None:
+        if time.time() > self._deadline:
+            raise _unknown(self.failure) from self.failure
 
     def _prepare_repeat(self) -> None:
         if isinstance(self.failure, exceptions.ReadOnlyError):  # A new connection may reach the new primary.
@@ -382,8 +374,7 @@ class _Attempts:
                     self._client.connection.disconnect()
         time.sleep(self._pause)
         self._pause = min(2 * self._pause, _LONGEST_PAUSE)
-        if time.time() > self._deadline:
-            raise _unknown(self.failure) from self.failure
+        self.check_deadline()
 
 
 @dataclass

@@ -25,7 +25,7 @@ const (
 	hangUp      mishap = "hang-up after the reply"
 	stall       mishap = "stall"   // is lostReply, but the connection stays open for stallTime.
 	silence     mishap = "silence" // is lostReply, but no connection gets a reply or is closed for silenceTime.
-	longWait    mishap = "wait"    // is lostRequest after silenceTime, as when a node fails while a command blocks.
+	lateReply   mishap = "late"    // comes after silenceTime, on a connection that stays sound.
 
 	timedOut    mishap = "TIMEOUT" // after the command has run
 	tryAgain    mishap = "TRYAGAIN"
@@ -119,9 +119,6 @@ func (p *faultyProxy) serve(client net.Conn) {
 		case lostRequest:
 			p.meddle()
 			return
-		case longWait:
-			<-time.After(silenceTime)
-			return
 		case tryAgain, clusterDown, readOnly:
 			atStandby = fault == readOnly
 			frame = []byte("PING\r\n")
@@ -158,6 +155,8 @@ func (p *faultyProxy) serve(client net.Conn) {
 			p.meddle()
 		case hangUp:
 			p.meddle()
+		case lateReply:
+			<-time.After(silenceTime)
 		}
 		if _, err := client.Write(reply); err != nil || fault == hangUp {
 			return

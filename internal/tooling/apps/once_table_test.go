@@ -151,6 +151,8 @@ func (l *library) runCase(t *testing.T, server, options string, row clientRow, s
 		switch {
 		case r.name == row.at && first.CompareAndSwap(-1, int64(at)):
 			return row.mishap
+		case r.name == row.late:
+			return lateReply
 		case at == step && (fault == stall || slices.Contains(r.mishaps(), fault)):
 			return fault
 		}

@@ -42,6 +42,10 @@ async function exec(pipeline, commands) {
 const ways = {
   each: (redis, { commands }) => Array.fromAsync(commands, (command) => call(redis, command)),
   together: (redis, { commands }) => Promise.all(commands.map((command) => call(redis, command))),
+  async "last apart"(redis, { commands }) {
+    const replies = await Promise.all(commands.slice(0, -1).map((command) => call(redis, command)));
+    return [...replies, await call(redis, commands[commands.length - 1])];
+  },
   pipeline: (redis, { commands }) => exec(redis.pipeline(), commands),
   transaction: (redis, { commands }) => exec(redis.multi(), commands),
   async watch(redis, { commands, watched }) {

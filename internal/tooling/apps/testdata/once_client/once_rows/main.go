@@ -61,20 +61,21 @@ func (o order) options() *redis.Options {
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
 	options := map[string]*redis.Options{
-		"default":               {},
-		"no retries":            {MaxRetries: -1, DialerRetries: 1},
-		"many retries":          {MaxRetries: 100},
-		"timeouts":              {ReadTimeout: timeout, WriteTimeout: timeout, PoolTimeout: timeout, ContextTimeoutEnabled: true},
-		"one connection":        {PoolSize: 1, MaxActiveConns: 1},
-		"auto-pipelining":       {},
-		"async auto-pipelining": {},
-		"RESP2":                 {Protocol: 2},
-		"cache":                 {ClientSideCacheConfig: &redis.ClientSideCacheConfig{}},
-		"wrong password":        {Username: "nobody", Password: "wrong"},
-		"database 1":            {DB: 1},
-		"closed once":           {Dialer: closedOnce, DialerRetries: 1},
-		"FullDuplex":            {AutoPipelineOptions: &redis.AutoPipelineOptions{FullDuplex: true}},
-		"later FullDuplex":      {},
+		"default":                {},
+		"no retries":             {MaxRetries: -1, DialerRetries: 1},
+		"many retries":           {MaxRetries: 100},
+		"timeouts":               {ReadTimeout: timeout, WriteTimeout: timeout, PoolTimeout: timeout, ContextTimeoutEnabled: true},
+		"one connection":         {PoolSize: 1, MaxActiveConns: 1},
+		"auto-pipelining":        {},
+		"async auto-pipelining":  {},
+		"RESP2":                  {Protocol: 2},
+		"cache":                  {ClientSideCacheConfig: &redis.ClientSideCacheConfig{}},
+		"wrong password":         {Username: "nobody", Password: "wrong"},
+		"database 1":             {DB: 1},
+		"closed once":            {Dialer: closedOnce, DialerRetries: 1},
+		"FullDuplex":             {AutoPipelineOptions: &redis.AutoPipelineOptions{FullDuplex: true}},
+		"later FullDuplex":       {},
+		"later async FullDuplex": {},
 	}[o.Options]
 	options.Addr = o.Addr
 	return options
@@ -133,6 +134,8 @@ func (o order) senderOf(client *redis.Client) (sender, error) {
 		return client.AsyncAutoPipeline()
 	case "later FullDuplex":
 		return client.AutoPipelineWithOptions(&redis.AutoPipelineOptions{FullDuplex: true})
+	case "later async FullDuplex":
+		return client.AsyncAutoPipelineWithOptions(&redis.AutoPipelineOptions{FullDuplex: true})
 	}
 	return client, nil
 }
