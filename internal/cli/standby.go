@@ -151,12 +151,14 @@ func (c *command) forgetStandby(ctx context.Context, cmd *ucli.Command) error {
 }
 
 // standbyText is the line of `status` for a standby.
-func standbyText(s *standby.Status) string {
+func standbyText(s *standby.Status, leaderless bool) string {
 	switch {
 	case s == nil:
 		return ""
 	case s.Unconfirmed:
 		return "primary, closed to clients until `shardkv backup follow` confirms it\n"
+	case leaderless:
+		return "standby, closed to clients, point unknown while a group has no leader\n"
 	case s.Point == "" && s.Progress != "":
 		return "standby, closed to clients, loading a point: " + s.Progress + "\n"
 	case s.Point == "":

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -103,7 +104,8 @@ func statusText(s api.Status, now time.Time) string {
 		id = "not formed"
 	}
 	fmt.Fprintf(&b, "\ncluster %s (%s), %s shards, config %d, version %d\n", s.Cluster.Name, id, number(s.Cluster.Shards), s.Config.Num, s.Cluster.Version)
-	b.WriteString(standbyText(s.Standby))
+	leaderless := slices.ContainsFunc(s.Groups, func(g api.Group) bool { return g.InConfig && g.Leader == "" })
+	b.WriteString(standbyText(s.Standby, leaderless))
 	if last, err := time.Parse(time.RFC3339, s.LastBackup); err == nil {
 		fmt.Fprintf(&b, "last backup %s, %s ago\n", s.LastBackup, timespan.Format(max(now.Sub(last), 0).Truncate(time.Second)))
 	}

@@ -25,7 +25,9 @@ const (
 func (s *Status) Diagnose(now time.Time) {
 	s.fill()
 	found := slices.Concat(s.formation(), s.leaderless(), s.unowned(), s.unprotected(), s.unformed(), s.stopped(), s.halfDrained(), s.standing(), s.voters(), s.stuck(now), s.clocks(), s.spares())
-	s.Problems, s.Warnings = mergeLines(found, s.Problems), mergeLines(slices.Concat(s.paused(), s.fewVoters(), s.fragileDomains(), s.replaced(), s.laggingFeeds()), s.Warnings)
+	warnings := slices.Concat(s.paused(), s.silentGateways(), s.fewVoters(), s.fragileDomains(), s.replaced(), s.laggingFeeds())
+	s.Problems = mergeLines(found, s.Problems)
+	s.Warnings = mergeLines(warnings, s.Warnings)
 }
 
 // mergeLines appends those of more that are new to lines. The result is never nil.

@@ -225,3 +225,17 @@ func TestDiagnose(t *testing.T) {
 		}
 	}
 }
+
+func TestGatewayWarnings(t *testing.T) {
+	for want, gateway := range map[string]api.Member{
+		"": {Node: "door", Alive: true},
+		"the gateway door does not answer: start it; if it is gone for good, run `shardkv node remove door`":                                      {Node: "door"},
+		"the gateway door runs, but does not answer this node: check the network to the peer port there, and that all nodes run the same release": {Node: "door", Deaf: true},
+	} {
+		s := apitest.New().Status(t.Context())
+		s.Members = append(s.Members, gateway)
+		if s.Diagnose(time.Now()); strings.Join(s.Warnings, "\n") != want || len(s.Problems) > 0 {
+			t.Errorf("warnings %q and problems %q, want only %q", s.Warnings, s.Problems, want)
+		}
+	}
+}

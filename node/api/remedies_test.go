@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,7 +66,7 @@ func TestWarningOfFewVoters(t *testing.T) {
 	for _, c := range []struct{ nodes, voters, warnings int }{{1, 1, 0}, {3, 1, 2}, {2, 2, 2}, {3, 3, 0}} {
 		s := Status{
 			Cluster: ClusterInfo{ID: "c", CtrlerReplicas: c.voters, GroupReplicas: c.voters}, Ctrler: Ctrler{Leader: "a"},
-			Groups: []Group{{GID: 1, Formed: true, InConfig: true, Leader: "a"}}, Members: make([]Member, c.nodes),
+			Groups: []Group{{GID: 1, Formed: true, InConfig: true, Leader: "a"}}, Members: slices.Repeat([]Member{{Alive: true}}, c.nodes),
 		}
 		if s.Diagnose(time.Time{}); s.Warnings == nil || len(s.Warnings) != c.warnings || len(s.Problems) > 0 {
 			t.Errorf("%+v: warnings %q, problems %q", c, s.Warnings, s.Problems)

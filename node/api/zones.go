@@ -89,6 +89,20 @@ func (s *Status) paused() []string {
 	return []string{"rebalancing is paused, so no failed host is replaced and no new one is used: run `shardkv rebalance resume`"}
 }
 
+// silentGateways names the gateways that do not answer. No group misses them, but their clients do.
+func (s *Status) silentGateways() (out []string) {
+	for _, m := range s.Members {
+		switch {
+		case m.Alive || m.Auto || m.Ctrler || len(m.Groups) > 0:
+		case m.Deaf:
+			out = append(out, fmt.Sprintf("the gateway %s runs, but does not answer this node: %s", m.Node, reach))
+		default:
+			out = append(out, fmt.Sprintf("the gateway %s does not answer: start it%s", m.Node, s.ifGone(m.Node)))
+		}
+	}
+	return out
+}
+
 // replaced names the automatic nodes that are down and that no group counts any more.
 func (s *Status) replaced() (out []string) {
 	for _, m := range s.Members {
