@@ -99,7 +99,7 @@ func TestLargeCluster(t *testing.T) {
 	p.click("label:has([value=size])")
 	p.see("legend", "highest: shard 16383")
 	p.click("#map")
-	p.see("shard-detail", "group [89] · 39,000 keys")
+	p.see("shard-detail", "group [89] · ~39K keys")
 	p.click("#theme")
 	p.await("getComputedStyle(document.body).colorScheme", "^dark$")
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+
+	"shardkv/internal/tooling/harness"
 )
 
 // tabShots checks a tab on a wide screen and on a phone.
@@ -38,7 +40,7 @@ func TestTabs(t *testing.T) {
 	pipe.SAdd(ctx, "demo:set", markupKey)
 	pipe.Do(ctx, "ZADD", "demo:zset", 1.5, markupKey)
 	pipe.Do(ctx, "XADD", "demo:stream", "1-1", markupKey, "value", "second", 2)
-	pipe.Set(ctx, "app:flags", "on", 0)
+	pipe.MSet(ctx, "app:flags", "on", `App\Models\User`, "model", "a[1]", "element", "a1", "other", "star*", "star")
 	_, err := pipe.Exec(ctx)
 	must(t, err)
 	must(t, client.Eval(ctx, "for i = 1, 20000000 do end return 1", nil, markupKey).Err())
@@ -78,13 +80,16 @@ func TestTabs(t *testing.T) {
 		p.tabShots(key)
 	}
 	p.enter("pattern", "absent\r")
-	p.see("value", `there is no key "absent"`)
+	p.see("value", `There is no key "absent"`)
+	checkNamesLikePatterns(p)
+	checkOldSpace(p)
 	p.openTab("cluster")
 	p.await(`document.getElementById("map").width > 100`, "true")
 
-	p.click("#sign-out")
+	checkSignOut(p, c.Nodes[0])
 	p.signIn("app", "app")
 	p.see("totals", "Hosts up")
+	checkRefusals(p)
 	p.openTab("space")
 	p.see("space-list", `in 1 key\s`)
 	p.openTab("events")
@@ -92,4 +97,55 @@ func TestTabs(t *testing.T) {
 	if text := p.eval("document.body.textContent"); strings.Contains(text, "FLUSHALL") || strings.Contains(text, "demo:") {
 		t.Errorf("a user sees what it may not read: %s", text)
 	}
+}
+
+func checkNamesLikePatterns(p page) {
+	for _, c := range []struct{ name, value, found string }{
+		{`App\Models\User`, "model", "^1 key found"},
+		{"a[1]", "element", `^2 keys found.*\s+a\[1\]\s+a1\s*$`},
+		{"star*", "star", "^1 key found"},
+	} {
+		p.enter("pattern", c.name+"\r")
+		p.see("value", "(?s)^"+regexp.QuoteMeta(c.name)+`.*0\s+`+c.value)
+		p.see("found", c.found)
+	}
+	p.tabShots("name")
+}
+
+// checkOldSpace opens the tab again, seconds after it has measured.
+func checkOldSpace(p page) {
+	p.openTab("space")
+	const measured = `document.querySelector("#space-list .summary .note").textContent`
+	p.await(measured, `^measured .*\d:\d\d:\d\d`)
+	before := p.eval(measured)
+	p.await(fmt.Sprintf(`"measured " + new Date().toLocaleString() !== %q`, before), "true")
+	p.click("#refresh-space")
+	p.await(fmt.Sprintf("%s !== %q", measured, before), "true")
+}
+
+// checkSignOut signs out while a value is open and the node hangs.
+func checkSignOut(p page, n *harness.Node) {
+	p.openTab("keys")
+	p.enter("pattern", "demo:string\r")
+	p.see("value", "01234567")
+	must(p.t, n.Pause())
+	// This is one expression, since the browser evaluates none while it waits for the reload.
+	left := p.eval(`(document.getElementById("sign-out").click(), document.getElementById("main").checkVisibility() + document.body.textContent)`)
+	must(p.t, n.Resume())
+	if !strings.HasPrefix(left, "false") || strings.Contains(left, "01234567") || strings.Contains(left, "demo:") || strings.Contains(left, markupKey) {
+		p.t.Errorf("after signing out, the page still has: %s", left)
+	}
+}
+
+func checkRefusals(p page) {
+	p.openTab("keys")
+	p.enter("pattern", "secret\r")
+	p.see("value", `^No permissions to access a key: sign in as another user\.$`)
+	p.tabShots("forbidden")
+	p.openTab("cluster")
+	p.enter("key", "\r")
+	p.see("location", `^Enter the name of a key\.$`)
+	p.eval(`document.getElementById("key").value = "x".repeat(33_000)`)
+	p.click("#locate button")
+	p.see("location", `^A key of 33000 bytes: enter one of 1 to \d+ bytes\.$`)
 }

@@ -2,7 +2,7 @@
 
 /** @import {Feed, Overview} from "../types.js" */
 import { byId, el, fill, note, table } from "./dom.js";
-import { count, keyText, size } from "./format.js";
+import { count, duration, keyText, size } from "./format.js";
 
 /** @param {Overview} overview */
 export function showFeeds({ status }) {
@@ -25,6 +25,6 @@ function row(feed) {
     count(feed.entries),
     count(feed.resets),
     size(feed.backlog_bytes),
-    `${feed.lag_seconds.toFixed(1)} s`,
+    duration(feed.lag_seconds),
   ];
 }

@@ -1,6 +1,6 @@
 // Numbers and keys as text.
 
-/** @import {KeyName, Rates, Status} from "../types.js" */
+/** @import {Group, KeyName, Rates, Status} from "../types.js" */
 
 const MAX_KEY_LENGTH = 300;
 
@@ -19,6 +19,15 @@ export function size(bytes) {
   const unit = Math.floor(Math.log2(Math.max(bytes, 1)) / 10);
   return unit === 0 ? `${bytes} B` : `${(bytes / 1024 ** unit).toFixed(1)} ${"KMGTPE"[unit - 1]}iB`;
 }
+
+/** Leaders count in the background and sample busy shards, so their figures are estimates. @param {number} n */
+export const roughCount = (n) => (n === 0 ? "0" : `~${compact(n)}`);
+
+/** @param {number} bytes */
+export const roughSize = (bytes) => (bytes === 0 ? size(0) : `~${size(bytes)}`);
+
+/** Says whether a group has no figures to show. One that is being counted again has a guess. @param {Group} group */
+export const isUncounted = (group) => Boolean(group.size_unknown) && (group.leader === "" || group.keys === 0);
 
 /** @param {number} seconds */
 export function duration(seconds) {
@@ -47,9 +56,9 @@ export function escaped(text, base64) {
 }
 
 /** @param {KeyName} name */
-export function keyText({ key, key_base64 }) {
+export function keyText({ key, key_base64 }, limit = MAX_KEY_LENGTH) {
   const text = escaped(key, key_base64);
-  if (text.length > MAX_KEY_LENGTH) return `${text.slice(0, MAX_KEY_LENGTH)}…`;
+  if (text.length > limit) return `${text.slice(0, limit)}…`;
   return text === "" || text !== text.trim() ? `"${text}"` : text;
 }
 

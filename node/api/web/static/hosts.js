@@ -2,7 +2,7 @@
 
 /** @import {Group, Member, Overview, Raft, Rates, Status} from "../types.js" */
 import { bar, el, error, fill, note, span, swatch, table } from "./dom.js";
-import { compact, count, duration, load, size } from "./format.js";
+import { compact, count, duration, isUncounted, load, roughCount, roughSize, size } from "./format.js";
 import { NEUTRAL, groupColour } from "./theme.js";
 
 /** @param {Overview} overview */
@@ -22,8 +22,8 @@ function groupRow(group, rates, busiest) {
     group.leader || error("none"),
     followers(group),
     count(group.shards),
-    group.size_unknown ? "?" : count(group.keys),
-    group.size_unknown ? "?" : size(group.bytes),
+    isUncounted(group) ? "?" : roughCount(group.keys),
+    isUncounted(group) ? "?" : roughSize(group.bytes),
     count(rates?.reads_per_s ?? 0),
     count(rates?.writes_per_s ?? 0),
     bar(load(rates) / busiest, colour),

@@ -6,12 +6,23 @@ import { count, keyText } from "./format.js";
 import { selectShard } from "./map.js";
 import { groupColour } from "./theme.js";
 
+/** @type {Overview} The list is empty until there is one. */
+let shown;
+/** @type {HotKey | undefined} The key that was clicked. Its name is not shortened. */
+let chosen;
+
 export function initKeys() {
-  byId("hotkeys").addEventListener("click", (event) => selectShard(dataOf(event, "shard")));
+  byId("hotkeys").addEventListener("click", (event) => {
+    chosen = shown.traffic.keys[dataOf(event, "key")];
+    selectShard(chosen?.shard ?? -1);
+    showHotKeys(shown);
+  });
 }
 
 /** @param {Overview} overview */
-export function showHotKeys({ traffic: { keys, advice, unanswered } }) {
+export function showHotKeys(overview) {
+  shown = overview;
+  const { keys, advice, unanswered } = overview.traffic;
   fill(
     "hotkeys",
     keys.length > 0 ? table(["Key", ">Reads/s", ">Writes/s"], keys.map(row)) : el("p", { class: "empty" }, "No key stands out."),
@@ -20,14 +31,14 @@ export function showHotKeys({ traffic: { keys, advice, unanswered } }) {
   );
 }
 
-/** @param {HotKey} hot */
-function row(hot) {
-  const text = keyText(hot);
+/** @param {HotKey} hot @param {number} i */
+function row(hot, i) {
+  const text = hot.key === chosen?.key ? keyText(hot, Infinity) : keyText(hot);
   const name = el(
     "div",
     {},
     swatch(groupColour(hot.gid)),
-    el("button", { class: "key", "data-shard": hot.shard, title: `${text}\nshard ${hot.shard}, group ${hot.gid}` }, text),
+    el("button", { class: "key", "data-key": i, title: `shard ${hot.shard}, group ${hot.gid}` }, text),
     hot.db > 0 && el("span", { class: "pill" }, `db ${hot.db}`),
     hot.spread && el("span", { class: "pill", title: "Followers may answer its reads." }, "spread"),
   );

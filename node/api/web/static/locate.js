@@ -15,7 +15,8 @@ export function initLocate() {
   byId("key").addEventListener("input", clear);
   byId("locate").addEventListener("submit", (event) => {
     event.preventDefault();
-    locate(input("key").value);
+    if (input("key").value === "") fill("location", error("Enter the name of a key."));
+    else locate(input("key").value);
   });
 }
 
@@ -47,7 +48,8 @@ export function showLocation(overview) {
   const { status, shards } = overview;
   const { slot, shard } = found;
   const gid = shards.gid[shard];
-  const state = status.migrations.some((m) => m.shard === shard) ? "moving" : "serving";
+  const atRest = status.standby ? "closed" : "serving";
+  const state = status.migrations.some((m) => m.shard === shard) ? "moving" : atRest;
   const facts = definitions({
     Slot: String(slot),
     Shard: String(shard),

@@ -2,7 +2,7 @@
 
 /** @import {Overview} from "../types.js" */
 import { initActivity, showClients, showEvents, showSlowlog } from "./activity.js";
-import { Refusal, forgetCredentials, get, hasCredentials, setCredentials } from "./api.js";
+import { Refusal, failureText, forgetCredentials, get, hasCredentials, setCredentials, stopRequests } from "./api.js";
 import { showCaches } from "./caches.js";
 import { initCharts, showCharts } from "./charts.js";
 import { byId, el, fill, input } from "./dom.js";
@@ -49,7 +49,7 @@ function showOffline(cause) {
   const links = others.slice(0, 5).map((m) => el("a", { href: `//${m.http}/` }, m.node));
   fill(
     "offline",
-    el("h2", {}, cause instanceof Refusal ? `${name} answers: ${cause.message}` : `${name} is not answering`),
+    el("h2", {}, cause instanceof Refusal ? `${name} answers: ${failureText(cause)}` : `${name} is not answering`),
     el("p", {}, last && `What you see is from ${last.at.toLocaleTimeString()}. `, "The page keeps trying."),
     links.length > 0 && el("p", {}, "Open another node:", ...links),
   );
@@ -59,12 +59,17 @@ function showOffline(cause) {
   setHealth("No answer", "bad");
 }
 
+/** Only a reload forgets all that the user could read. It waits for the node, so the page is emptied first. */
+function signOut() {
+  forgetCredentials();
+  stopRequests();
+  byId("main").hidden = byId("offline").hidden = byId("sign-out").hidden = true;
+  for (const part of document.querySelectorAll("main [aria-busy], #hotkeys, #feeds, #source")) part.replaceChildren();
+  setHealth("Signed out", "");
+  location.reload();
+}
+
 async function signIn() {
-  if (last) {
-    // The tabs hold what the last user could read.
-    forgetCredentials();
-    location.reload();
-  }
   fill("sign-in-error", hasCredentials() && "Wrong user or password.");
   forgetCredentials();
   byId("main").hidden = byId("offline").hidden = byId("sign-out").hidden = true;
@@ -85,6 +90,7 @@ async function poll() {
       queueMicrotask(() => show(overview)); // An error in there is not the node's.
     } catch (cause) {
       if (cause instanceof Refusal && cause.status === 401) {
+        if (last) return signOut();
         await signIn();
         continue;
       }
@@ -97,10 +103,7 @@ async function poll() {
 }
 
 byId("sign-in").addEventListener("submit", (event) => event.preventDefault());
-byId("sign-out").addEventListener("click", () => {
-  forgetCredentials();
-  location.reload();
-});
+byId("sign-out").addEventListener("click", signOut);
 initTheme(drawMap);
 initMap();
 initKeys();

@@ -2,7 +2,7 @@
 
 /** @import {Move, Overview, Shards} from "../types.js" */
 import { byId, dataOf, el, fill, span, swatch } from "./dom.js";
-import { count, plural, size } from "./format.js";
+import { count, roughCount, roughSize, size } from "./format.js";
 import { Grid } from "./grid.js";
 import { listed, progress } from "./moves.js";
 import { NEUTRAL, UNSERVED, groupColour, ramp } from "./theme.js";
@@ -114,7 +114,7 @@ function describe() {
     gid[shard] ? `group ${gid[shard]}` : "no owner",
     move && `moving to group ${move.to}`,
     unserved.includes(shard) && "not served",
-    bytes[shard] < 0 ? "size unknown" : `${plural(keys[shard], "key")} · ${size(bytes[shard])}`,
+    bytes[shard] < 0 ? "size unknown" : `${roughCount(keys[shard])} ${keys[shard] === 1 ? "key" : "keys"} · ${roughSize(bytes[shard])}`,
     `${count(reads[shard])} reads/s · ${count(writes[shard])} writes/s`,
   ];
   fill("shard-detail", facts.filter(Boolean).join(" · "));

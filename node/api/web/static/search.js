@@ -1,10 +1,10 @@
 // The search for keys by pattern.
 
 /** @import {Found, KeyName} from "../types.js" */
-import { queryValue } from "./api.js";
+import { get, queryValue } from "./api.js";
 import { byId, dataOf, el, input } from "./dom.js";
 import { count, keyText, plural } from "./format.js";
-import { cancel, load } from "./load.js";
+import { cancel, empty, load } from "./load.js";
 import { showValue } from "./value.js";
 
 /** A search that has found nothing goes on by itself for so many steps, of about a second each. */
@@ -26,21 +26,30 @@ export function initSearch() {
 }
 
 /** @param {string} pattern @param {number} db */
-function begin(pattern, db) {
+async function begin(pattern, db) {
   search = { pattern, db, keys: [], searched: 0 };
-  if (/[*?[\\]/.test(pattern)) {
-    step(AUTOMATIC_STEPS);
+  const begun = search;
+  if (!/[*?[\\]/.test(pattern)) {
+    cancel("found", el("p", { class: "note" }, "This is the name of one key. Add * to search."));
+    showValue({ key: pattern }, db);
     return;
   }
-  cancel("found", el("p", { class: "note" }, "This is the name of one key. Add * to search."));
-  showValue({ key: pattern }, db);
+  // A name such as a[1] looks like a pattern, and does not match itself.
+  cancel("found", empty("Loading…"));
+  const isName = await get(`v1/inspect?db=${db}&key=${queryValue(pattern)}`).then(Boolean, () => false);
+  if (search !== begun) return;
+  if (isName) {
+    search.keys.push({ key: pattern });
+    showValue({ key: pattern }, db);
+  }
+  step(AUTOMATIC_STEPS);
 }
 
 /** @param {number} stepsLeft */
 function step(stepsLeft) {
   const path = `v1/keys?db=${search.db}&pattern=${queryValue(search.pattern)}&cursor=${search.next ?? 0}`;
   load("found", path, (/** @type {Found} */ found) => {
-    search.keys.push(...found.keys);
+    search.keys.push(...found.keys.filter(({ key, key_base64 }) => key_base64 || key !== search.pattern));
     search.searched += found.searched;
     search.next = found.next;
     const goesOn = found.keys.length === 0 && found.next !== undefined && stepsLeft > 1;

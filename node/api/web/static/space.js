@@ -2,7 +2,7 @@
 
 /** @import {Prefix, Space} from "../types.js" */
 import { queryValue } from "./api.js";
-import { bar, byId, dataOf, el, table } from "./dom.js";
+import { bar, byId, dataOf, el, note, table } from "./dom.js";
 import { count, keyText, plural, size } from "./format.js";
 import { empty, load } from "./load.js";
 import { showValue } from "./value.js";
@@ -63,6 +63,7 @@ function render(space) {
       `${about}${size(space.bytes)} in ${about}${plural(space.keys, "key")}`,
       within && ` under ${prefixText(within)}`,
       within && el("button", { "data-all": 0 }, "All keys"),
+      note(`measured ${new Date().toLocaleString()}`),
     ),
     space.keys > 0 ? el("div", { class: "halves names" }, ...tables.map((t) => el("div", {}, t))) : empty("No keys."),
     Boolean(space.outbox_bytes) && el("p", { class: "note" }, `The outboxes of feeds keep ${size(space.outbox_bytes ?? 0)} beside the keys.`),

@@ -2,7 +2,7 @@
 
 /** @import {Overview} from "../types.js" */
 import { byId, definitions, el, error, fill } from "./dom.js";
-import { count, duration, load, plural, size } from "./format.js";
+import { count, duration, isUncounted, load, plural, roughCount, roughSize } from "./format.js";
 
 /** @param {string} text @param {"good" | "warn" | "bad" | ""} tone */
 export function setHealth(text, tone) {
@@ -12,11 +12,12 @@ export function setHealth(text, tone) {
 }
 
 /** @param {Overview["status"]} status */
-function standbyText({ standby }) {
+function standbyText({ standby, groups }) {
   if (!standby) return "";
-  if (standby.progress && !standby.point) return `standby, loading a point: ${standby.progress} · `;
   if (standby.unconfirmed) return "closed until backup follow confirms it · ";
-  return standby.point ? `standby, ${Math.round(standby.lag_seconds)} s behind · ` : "standby without a whole point · ";
+  if (groups.some((g) => g.in_config && g.leader === "")) return "standby, point unknown · ";
+  if (standby.progress && !standby.point) return `standby, loading a point: ${standby.progress} · `;
+  return standby.point ? `standby, ${duration(standby.lag_seconds)} behind · ` : "standby without a whole point · ";
 }
 
 /** @param {Overview} overview */
@@ -29,7 +30,9 @@ export function showSummary(overview) {
   const healthy = status.problems.length === 0;
   const title = plural(status.problems.length, "problem");
   const tone = shards.unserved.length > 0 ? "bad" : "warn";
-  setHealth(healthy ? (status.standby ? "Standby" : "Healthy") : title, healthy ? "good" : tone);
+  const role = status.standby && (status.standby.unconfirmed ? "Closed" : "Standby");
+  if (healthy) setHealth(role ?? "Healthy", "good");
+  else setHealth(role ? `${role}, ${title}` : title, tone);
   byId("problems").hidden = healthy;
   byId("problems").className = `card alert ${tone}`;
   fill("problems", el("h2", {}, title), el("ul", {}, ...status.problems.map(problem)));
@@ -47,16 +50,16 @@ function problem(line) {
 
 /** @param {Overview} overview */
 function totals({ status, traffic, shards }) {
-  const unknown = status.groups.some((g) => g.size_unknown);
+  const unknown = status.groups.some(isUncounted);
   const p99 = traffic.history?.at(-1)?.p99_seconds;
   const unserved = new Set(shards.unserved);
   return definitions({
     "Operations/s": count(load(traffic)),
     "Latency, p99": p99 ? duration(p99) : "–",
-    Keys: unknown ? "?" : count(status.groups.reduce((sum, g) => sum + g.keys, 0)),
-    Data: unknown ? "?" : size(status.groups.reduce((sum, g) => sum + g.bytes, 0)),
+    Keys: unknown ? "?" : roughCount(status.groups.reduce((sum, g) => sum + g.keys, 0)),
+    Data: unknown ? "?" : roughSize(status.groups.reduce((sum, g) => sum + g.bytes, 0)),
     "Hosts up": partOf(status.members.filter((m) => m.alive).length, status.members.length),
-    "Shards served": partOf(shards.gid.filter((gid, i) => gid !== 0 && !unserved.has(i)).length, shards.gid.length),
+    [status.standby ? "Shards ready" : "Shards served"]: partOf(shards.gid.filter((gid, i) => gid !== 0 && !unserved.has(i)).length, shards.gid.length),
   });
 }
 

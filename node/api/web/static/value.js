@@ -52,6 +52,7 @@ function render(key) {
     Shard: String(key.shard),
     Group: String(key.gid),
     Leader: key.leader || "none",
+    Read: new Date().toLocaleString(),
   });
   const page = shown.cursors.length;
   const rows = key.elements.map((e) => [
@@ -59,7 +60,7 @@ function render(key) {
     el("div", { class: "wrap value" }, ...(e.fields ? e.fields.map(field) : [escaped(e.value, e.value_base64)]), omitted(e)),
   ]);
   return [
-    el("h3", { class: "value" }, keyText(key)),
+    el("h3", { class: "value" }, keyText(key, Infinity)),
     el("dl", {}, ...facts),
     (page > 1 || next !== undefined) &&
       el(
