@@ -20,7 +20,7 @@ func TestRedisExporter(t *testing.T) {
 	want := map[string]float64{
 		"redis_up":                                      3,
 		"redis_keyspace_hits_total":                     4,
-		"redis_keyspace_misses_total":                   3,
+		"redis_keyspace_misses_total":                   4, // `feed create` has looked for its stream.
 		"redis_expired_keys_total":                      2,
 		`redis_commands_total{cmd="hget"}`:              2,
 		`redis_commands_failed_calls_total{cmd="incr"}`: 1,

@@ -149,7 +149,9 @@ func alertQueries(t *testing.T, server string) (queries []string) {
 			queries = append(queries, selectors.FindAllString(rule.Query, -1)...)
 			continue
 		}
-		queries = append(queries, conditions.ReplaceAllString(rule.Query, ""))
+		query := conditions.ReplaceAllString(rule.Query, "")
+		// Without its offset, a rule that fires on a rise compares a value with itself.
+		queries = append(queries, strings.ReplaceAll(query, ") > ", ") >= "))
 	}
 	return queries
 }
