@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// pooledScripts needs enough clients to share attempts.
+const pooledScripts = "small scripts with an undeclared key"
+
 // waysOfAccess has an operation for each way to read or write. In it, "~" begins a key of the client's
 // own, and "@x" is group 2 for the bystanders and group 3 for those in trouble.
 var waysOfAccess = []struct{ name, operation string }{
@@ -22,6 +25,7 @@ var waysOfAccess = []struct{ name, operation string }{
 	{"watch", "WATCH ~a@x\nMULTI; SET ~a@x x; INCR ~b@1; EXEC"},
 	{"transaction", "SET ~a@1 x\nCOPY ~a@1 ~b@x REPLACE"},
 	{"forwarded script", "EVAL $set 1 ~a@x x"},
+	{pooledScripts, "EVAL $reach 1 ~a@1 ~b@x"},
 	{"chain of scripts", "EVAL $set 2 ~a@1 ~b@x x; EVAL $set 2 ~c@1 ~d@x x"},
 	{"blocking pop", "LPUSH ~a@x x\nBRPOP ~b@1 ~a@x 1"},
 	{"polls", "RPOP ~a@1; RPOP ~b@x"},
@@ -57,10 +61,17 @@ func testBystanders(t *testing.T, fault string) {
 	c := newVirtualCluster(t, 4, 3, replicas)
 	start := func(way, group, db int) *workload {
 		words := strings.NewReplacer("~", fmt.Sprintf("%d:%d:${client}:", way, group), "@x", fmt.Sprint("@", group))
+		clients := clients
+		if waysOfAccess[way].name == pooledScripts {
+			clients = 12
+		}
 		return c.start(&workload{
 			operation: words.Replace(waysOfAccess[way].operation),
-			scripts:   map[string]string{"set": "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end"},
-			clients:   clients, nodes: []int{3}, db: db, pause: 15 * time.Millisecond,
+			scripts: map[string]string{
+				"set":   "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end",
+				"reach": "redis.call('set', KEYS[1], 'x') redis.call('set', ARGV[1], 'x')",
+			},
+			clients: clients, nodes: []int{3}, db: db, pause: 15 * time.Millisecond,
 		})
 	}
 	troubledDB, ownDB := 0, 0

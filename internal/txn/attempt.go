@@ -3,6 +3,7 @@ package txn
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/logtime"
@@ -99,6 +100,12 @@ func (a *Attempt) Used() []kv.Key {
 		keys[i] = k.op.Key
 	}
 	return keys
+}
+
+// UsedOnlyDeclared says whether the bodies have kept to the keys of Begin.
+func (a *Attempt) UsedOnlyDeclared() bool {
+	undeclared := func(k *key) bool { return !slices.Contains(a.declared, k.op.Key) }
+	return !a.Walked() && !slices.ContainsFunc(a.used, undeclared)
 }
 
 // Result is the outcome of a body. It counts only if the attempt succeeds.

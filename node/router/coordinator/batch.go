@@ -37,6 +37,8 @@ type batch struct {
 	plan txn.Plan
 	used []kv.Key // by the last attempt that ran a body
 
+	mayCommit func(*txn.Attempt) bool // optional; see runPooled
+
 	memory        memory    // of the present attempt
 	walkID        lazyID    // likewise
 	largeFailures int       // attempts that made progress in vain
@@ -57,19 +59,22 @@ func (c *Coordinator) newBatch(jobs ...*job) *batch {
 
 func contended(err error) bool { return errors.Is(err, txn.ErrConflict) || errors.Is(err, txn.ErrBusy) }
 
+// runQueued runs the jobs whose turn has come in their queue. A job that is the only one there may join a pool.
+func (c *Coordinator) runQueued(jobs []*job) {
+	if len(jobs) == 1 {
+		if p := c.poolOf(jobs[0]); p != nil {
+			p.run(jobs[0], c.runPooled, func() { c.runShared(jobs) })
+			return
+		}
+	}
+	c.runShared(jobs)
+}
+
 // runShared retries a batch through contention only. Any other failure may be due to
 // one job, so each then goes on alone. Jobs that had no room stay pending.
 func (c *Coordinator) runShared(jobs []*job) {
-	ctx := slices.MaxFunc(jobs, byDeadline).ctx         // an earlier one would put the others in doubt before their time
-	if end, ok := ctx.Deadline(); ok && len(jobs) > 1 { // no client may cancel the others
-		shared := deadline.Like(c.ctx, ctx)
-		defer shared.Stop()
-		if time.Until(end) < lateStart {
-			deadline.Progress(shared, 1)
-		}
-		defer shared.CancelWithAll(contextsOf(jobs))()
-		ctx = shared
-	}
+	ctx, stop := c.sharedContext(jobs)
+	defer stop()
 	b := c.newBatch(jobs...)
 	err := b.attempt(ctx)
 	for contended(err) && ctx.Err() == nil && !slices.ContainsFunc(b.jobs, (*job).needsTurn) {
@@ -84,6 +89,24 @@ func (c *Coordinator) runShared(jobs []*job) {
 			j.result = txn.Result{Err: err}
 			j.state = finished
 		}
+	}
+}
+
+// sharedContext returns the context of a batch, which no client may cancel for the others.
+func (c *Coordinator) sharedContext(jobs []*job) (ctx context.Context, stop func()) {
+	ctx = slices.MaxFunc(jobs, byDeadline).ctx // an earlier one would put the others in doubt before their time
+	end, ok := ctx.Deadline()
+	if !ok || len(jobs) == 1 {
+		return ctx, func() {}
+	}
+	shared := deadline.Like(c.ctx, ctx)
+	if time.Until(end) < lateStart {
+		deadline.Progress(shared, 1)
+	}
+	detach := shared.CancelWithAll(contextsOf(jobs))
+	return shared, func() {
+		detach()
+		shared.Stop()
 	}
 }
 
@@ -150,7 +173,10 @@ func (b *batch) attempt(ctx context.Context) error {
 		ctx = b.patiently(timed)
 		b.memory.ctx = ctx
 	}
-	err := c.commit(ctx, a)
+	var err error = errLate
+	if b.mayCommit == nil || b.mayCommit(a) {
+		err = c.commit(ctx, a)
+	}
 	if errors.Is(err, txn.ErrBehind) {
 		err = b.follow(a.Ahead())
 	} else if a.Copies() && contended(err) && time.Since(start) >= shard.LaneTTL*time.Millisecond {
@@ -167,7 +193,7 @@ func (b *batch) attempt(ctx context.Context) error {
 		c.countSpanning(a, b.executed(), err)
 	}
 	for _, j := range b.jobs {
-		if j.contended != nil && contended(err) {
+		if j.contended != nil && contended(err) && b.mayCommit == nil { // A pool cannot tell whose keys they were.
 			j.contended(j.keys)
 		}
 		j.metWalk = j.metWalk || a.Walked() && contended(err)

@@ -47,6 +47,7 @@ type Coordinator struct {
 	huge         *semaphore.Weighted // of the commits beyond commitUnderWay, which stay in their window for long
 	advances     atomic.Uint64       // of large attempts
 	queues       queues
+	pools        sync.Map // poolKey -> *pool
 	spanning     *spanning.Runner
 	advisor      spanning.Advisor
 	orphans      orphans
@@ -236,7 +237,7 @@ func (c *Coordinator) run(j *job) (kv.Reply, error) {
 		c.findKeys(j)
 	}
 	if j.state == pending && len(j.keys) > 0 && !j.needsTurn() {
-		c.queues.run(j, c.runShared)
+		c.queues.run(j, c.runQueued)
 	}
 	if j.state != finished && j.needsTurn() {
 		j.state = pending
