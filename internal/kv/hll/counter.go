@@ -84,8 +84,12 @@ func (c *counter) setDenseRank(index int, rank uint8) {
 // mergeInto raises registers to those of c. It returns false for a corrupt counter.
 func (c *counter) mergeInto(all *registers) bool {
 	if c.isDense() {
-		for i := range all {
-			all[i] = max(all[i], c.denseRank(i))
+		for i := 0; i < registerCount; i += 4 {
+			_, bits, _ := c.densePlace(i)
+			for j, rank := range all[i : i+4] {
+				all[i+j] = max(rank, uint8(bits)%(1<<rankBits))
+				bits >>= rankBits
+			}
 		}
 		return true
 	}
