@@ -103,6 +103,12 @@ type sizedDeleter interface {
 	DeleteSized(row []byte, valueLen int64)
 }
 
+// sizedRow is a row that a scan has found, and that deleteSized need not look up.
+type sizedRow struct {
+	row      []byte
+	valueLen int64
+}
+
 // deleteString is write for the deletion of a string that victimValue has returned.
 func (m *Machine) deleteString(tx Tx, s shard.ID, row []byte, old kv.Value) {
 	m.noteWrite(tx, s, row, false)

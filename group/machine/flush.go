@@ -208,7 +208,7 @@ func (m *Machine) purgeFlushed(tx Tx, s shard.ID, t *databases.Table, budget int
 // purge deletes the next keys of a prefix with their elements, and says whether none is left.
 func (m *Machine) purge(tx Tx, s shard.ID, t *databases.Table, f *databases.Flushed, budget *int) (done bool) {
 	prefix := appendKeyPrefix(nil, s, m.state.Shards[s].Birth, f.Prefix)
-	var keys [][]byte
+	var keys []sizedRow
 	var values []kv.Value
 	done = true
 	tx.Scan(prefix, appendHash(slices.Clone(prefix), f.From), func(row, value []byte) bool {
@@ -220,12 +220,13 @@ func (m *Machine) purge(tx Tx, s shard.ID, t *databases.Table, f *databases.Flus
 		if *budget -= 1 + len(value)>>10 + 2*int(min(v.Len, inlineLen)); m.nextVisit(v) != 0 {
 			t.BeginSweep()
 		}
-		keys = append(keys, slices.Clone(row))
+		keys = append(keys, sizedRow{slices.Clone(row), int64(len(value))})
 		values = append(values, kv.Value{Type: v.Type, ID: v.ID, Len: v.Len, Bytes: v.Bytes, Packed: slices.Clone(v.Packed)})
 		return ok
 	})
-	for i, row := range keys {
-		tx.Delete(row)
+	for i, key := range keys {
+		row := key.row
+		deleteSized(tx, row, key.valueLen)
 		if m.dropElements(tx, row, values[i]); values[i].Type == kv.Stream && m.signal != nil {
 			m.signal(row[len(prefix)+hashLen:])
 		}

@@ -240,18 +240,19 @@ func (m *Machine) hintCleanup(tx Tx, row, _ []byte) { m.hint(tx, row, max(m.cloc
 func (m *Machine) cleanUp(tx Tx, row, from []byte, budget int) int {
 	s, birth := copyOf(row)
 	prefix := appendElementPrefix(nil, s, birth, placeHash(row[prefixLen+idLen:]), binary.BigEndian.Uint64(row[prefixLen:]))
-	var dead [][]byte
+	var dead []sizedRow
 	var next []byte
 	scanElements(tx, prefix, kv.Range{From: from}, func(sub, value []byte) bool {
 		if budget <= 0 {
 			next = slices.Clone(sub)
 			return false
 		}
-		dead, budget = append(dead, slices.Concat(prefix, sub)), budget-1-len(value)>>10
+		dead = append(dead, sizedRow{slices.Concat(prefix, sub), int64(len(value))})
+		budget -= 1 + len(value)>>10
 		return true
 	})
 	for _, element := range dead {
-		tx.Delete(element)
+		deleteSized(tx, element.row, element.valueLen)
 	}
 	if next == nil {
 		tx.Delete(row)
