@@ -64,6 +64,7 @@ const (
 	CheckedWalks     = V9 // A script cannot hold a pattern, so its walks are atomic only against other walks.
 	ClockOffset      = V9 // Log time that is ahead of the clocks stops until they catch up.
 	Feeds            = V9 // No feed can be created.
+	FilledSets       = V9 // ZUNIONSTORE and its like put members into the rank tree one by one.
 	GuardedRestores  = V9 // Clients can write during a restore.
 	LinkProbes       = V9 // A leader does not notice that large packets are lost, and sends no optional snapshot.
 	LogConflicts     = V9 // Replicas do not introduce themselves with the history of their logs.

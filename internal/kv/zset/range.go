@@ -100,7 +100,7 @@ func zrangestore(s *kv.Stage) kv.Reply {
 
 // storeZSet replaces the first key.
 func storeZSet(s *kv.Stage, members []scored) kv.Reply {
-	zset{dict.Dict{Collection: s.Replace(s.Args[0], kv.ZSet)}}.addNew(members...)
+	zset{dict.Dict{Collection: s.Replace(s.Args[0], kv.ZSet)}}.fill(members)
 	return kv.IntReply(int64(len(members)))
 }
 

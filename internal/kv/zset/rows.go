@@ -10,6 +10,8 @@ import (
 
 	"shardkv/internal/kv"
 	"shardkv/internal/kv/dict"
+	"shardkv/internal/kv/rank"
+	"shardkv/internal/version"
 )
 
 // zset is a sorted set: a dict from members to score codes, and a score index:
@@ -97,6 +99,38 @@ func (z zset) addNew(members ...scored) {
 		z.Add(e.member, z.index(e))
 		z.beginIndex()
 	}
+}
+
+// fill is addNew for an empty set. Sorted rows fill the rank tree by leaves, without a search for each.
+func (z zset) fill(members []scored) {
+	const first = rank.MaxLeaf + 1 // begin the tree
+	if len(members) <= first || z.Stage.Version < version.FilledSets {
+		z.addNew(members...)
+		return
+	}
+	type row struct {
+		scored
+		sub, value []byte
+	}
+	rows := make([]row, len(members))
+	for i, e := range members {
+		sub, value := e.row()
+		rows[i] = row{e, sub, value}
+	}
+	slices.SortFunc(rows, func(a, b row) int { return bytes.Compare(a.sub, b.sub) })
+	for _, r := range rows[:first] {
+		z.addNew(r.scored)
+	}
+	subs := make([][]byte, 0, len(rows)-first)
+	for _, r := range rows[first:] {
+		z.Insert(r.sub, r.value)
+		z.Add(r.member, r.sub[1:memberOffset:memberOffset])
+		if z.Stage.Failed() {
+			return
+		}
+		subs = append(subs, r.sub)
+	}
+	z.tree().Appended(rows[first-1].sub, subs)
 }
 
 // rescore gives a member another score.

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"shardkv/internal/kv"
+	"shardkv/internal/kv/rank"
 	"shardkv/internal/tooling/testsize"
 )
 
@@ -175,5 +176,39 @@ func TestScoresKeepValueAndOrder(t *testing.T) {
 			t.Fatalf("%v after %v: text %s, code %x", f, last, scoreText(f), scoreCode(f))
 		}
 		last = f
+	}
+}
+
+// If this fails, a set that ZUNIONSTORE has stored gives wrong ranks.
+func TestStoredSetHasRightRanks(t *testing.T) {
+	for _, size := range []int{rank.MaxLeaf + 1, rank.MaxLeaf + 2, 3 * rank.MaxLeaf, 1500} {
+		keys := kv.NewOverlay(nil)
+		do := func(format string, args ...any) kv.Reply {
+			c, err := kv.Parse(bytes.Fields(fmt.Appendf(nil, format, args...)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			reply, writes := kv.Exec(keys, c, 1)
+			keys.Apply(writes)
+			return reply
+		}
+		var want []scored
+		for i := range size {
+			prefix := strings.Repeat("x", []int{0, 0, 0, maxSortedPrefix}[i%4]) // rows of long members are not in order
+			want = append(want, scored{fmt.Append(nil, prefix, i), float64(i * 7919 % 13)})
+			do("zadd source %v %s", want[i].score, want[i].member)
+		}
+		if got := do("zunionstore result 1 source"); got.Int != int64(size) {
+			t.Fatalf("%d members: %v", size, got)
+		}
+		want = append(want, scored{[]byte("later"), 6})
+		do("zadd result 6 later")
+		slices.SortFunc(want, scored.compare)
+		for i, e := range want {
+			at, found := do("zrank result %s", e.member), do("zrange result %d %d", i, i)
+			if at.Int != int64(i) || !bytes.Equal(found.Append(nil), scoredReply(want[i:i+1], false).Append(nil)) {
+				t.Fatalf("%d members: number %d has rank %v", size, i, at)
+			}
+		}
 	}
 }
