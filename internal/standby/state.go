@@ -91,8 +91,9 @@ func (s State) PointTime() int64 {
 // recoveryTerms is more terms than a recovery can undo.
 const recoveryTerms = 1 << 32
 
-// Recovered returns the state after a recovery, which may have lost acknowledged records.
-// Its term is odd, which that of no run is, and so ends the run of whoever has sent them.
+// Recovered returns the state after a recovery, which may have lost acknowledged records. It raises the term
+// to an odd number. Senders use only even terms, so the shard refuses their records, and they send the lost
+// ones again.
 func (s State) Recovered() State {
 	s.Term = (s.Term + recoveryTerms) | 1
 	return s

@@ -9,8 +9,9 @@ import (
 	"shardkv/internal/shard"
 )
 
-// A copy of a large collection refers to its source until the commit. That locks all keys, and
-// then turns the source's rows into further parts, one at a time.
+// COPY, RENAME and MOVE of a large collection only note their source, the stored collection. The commit locks
+// all keys, then reads the source and sends its rows in slices of about one part each. So the collection is
+// never in memory whole.
 
 const (
 	maxCopyWeight = 16 << 30
@@ -47,8 +48,8 @@ func (a *Attempt) Copies() bool { return a.lent > 0 }
 
 func (k *key) streamed() bool { return k.op.Write != nil && k.op.Write.Source != nil }
 
-// scheduled returns what is known of a key's op before any source is read. Of a copy that is
-// the first slice, which has no elements.
+// scheduled returns the op that the commit prepares first for a key. For a copy, it is the write without
+// elements, so that all keys are locked before copiedSlices reads the source.
 func (k *key) scheduled() Op {
 	op := k.op
 	if k.streamed() {
@@ -59,7 +60,8 @@ func (k *key) scheduled() Op {
 	return op
 }
 
-// admitCopies takes the memory of the copies, before anything is locked. Large ones count as added data.
+// admitCopies checks the size of the copies and reserves their memory, before anything is locked. Large ones
+// count as new data, which a group that is short of disk refuses.
 func (a *Attempt) admitCopies(keys []*key) error {
 	weight, stored := 0, int64(0)
 	for _, k := range keys {
@@ -78,8 +80,9 @@ func (a *Attempt) admitCopies(keys []*key) error {
 	return a.err
 }
 
-// copiedSlices yields the further slices of all copies, and whether each is the last of its shard.
-// It ends early if the attempt fails.
+// copiedSlices reads the source of each copy and yields its rows, one slice at a time. The bool marks a
+// shard's last slice, without which the shard discards its parts as incomplete. It ends early if the attempt
+// fails.
 func (a *Attempt) copiedSlices(keys []*key) iter.Seq2[Op, bool] {
 	copies := slices.DeleteFunc(slices.Clone(keys), func(k *key) bool { return !k.streamed() })
 	return func(yield func(Op, bool) bool) {
@@ -92,7 +95,8 @@ func (a *Attempt) copiedSlices(keys []*key) iter.Seq2[Op, bool] {
 	}
 }
 
-// sliceCopy merges the rows of a source with the changes to its copy, and says whether all were taken.
+// sliceCopy yields the slices of one copy: the source's rows with the transaction's changes applied. It
+// returns false if yield stops it or the attempt fails.
 func (a *Attempt) sliceCopy(k *key, endsShard bool, yield func(Op, bool) bool) bool {
 	w, first, rows := k.op.Write, k.scheduled(), kv.NewOverlay(uncached{remote{a}})
 	rows.Apply([]kv.Write{*w})
@@ -112,8 +116,9 @@ func (a *Attempt) sliceCopy(k *key, endsShard bool, yield func(Op, bool) bool) b
 	return more && a.err == nil && yield(last, endsShard)
 }
 
-// copyRound returns the Prepares of one slice, or nil. The other groups get empty parts, or they
-// would see the transaction idle and have it recovered. The schedules keep them without Ops.
+// copyRound returns the Prepares that send one slice, or nil if there are too many parts. The other groups get
+// empty parts, or they would think the transaction idle and start its recovery. Each Prepare is added to its
+// schedule for applyParts, without Ops to save memory.
 func (a *Attempt) copyRound(groups []*schedule, op Op, last bool, home shard.ID) (round []Step) {
 	a.progress(CopyTimeouts)
 	for _, g := range groups {

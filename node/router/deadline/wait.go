@@ -14,8 +14,9 @@ const (
 	maxIdleWaits = 2               // in a row, in which the others made no progress
 )
 
-// ForWait returns the context of a wait for memory or a turn. It ends after half of the time that
-// is left, since work that begins just before its deadline only delays others. See also WithPatience.
+// ForWait returns the context in which to wait for memory or for room to commit. It ends after half of the
+// remaining time, since work that begins just before its deadline only delays others. Under WithPatience or
+// WhileAdvancing, the wait is renewed while other requests make progress.
 func ForWait(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ends := ctx.Deadline(); !ends {
 		return ctx, func() {}
@@ -50,8 +51,9 @@ type patience struct {
 	waits, idle int
 }
 
-// WithPatience returns a context below attempt whose waits go on while the count of the others'
-// progress changes, for up to MaxTimeouts. Meanwhile the deadlines of attempt and request move.
+// WithPatience returns a child of attempt for a request that is costly to send again. others counts the
+// progress of other requests. While it changes, ForWait renews its waits, for up to MaxTimeouts timeouts. Each
+// renewal extends the deadlines of attempt and request.
 func WithPatience(attempt, request context.Context, others *atomic.Uint64) context.Context {
 	p := &patience{attempt: attempt, request: request, others: others.Load, seen: others.Load()}
 	return context.WithValue(attempt, patienceKey{}, p)
@@ -67,7 +69,7 @@ func WhileAdvancing(request context.Context, others func() uint64) context.Conte
 // IsPatient says whether a context stems from WithPatience.
 func IsPatient(ctx context.Context) bool { return ctx.Value(patienceKey{}) != nil }
 
-// waiting says whether another wait follows, and makes time for it.
+// waiting says whether to wait once more, and if so extends both deadlines.
 func (p *patience) waiting() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

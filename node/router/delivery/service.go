@@ -27,7 +27,7 @@ type Request[Q any] struct {
 	Size    int
 	Alone   bool     // it may take long, so it has a call to itself, which ends with its context
 	Once    bool     // it is not tried again after a refusal or a failure
-	Writes  bool     // it must not be executed after its deadline
+	Writes  bool     // its deadline bounds the time in which its message may be executed; see expiry
 	Caches  kv.DBSet // in which it may wait for eviction; it shares messages only with its like
 	InDoubt bool     // set by the Service once a copy may have been executed
 
@@ -209,8 +209,8 @@ func (p *pending[Q, A]) wait() Outcome[A] {
 	return out
 }
 
-// send sends one message, and again what the answer had no room for. With alone, it has one request
-// and ends with that request's context.
+// send sends one message. If the answer has no room for all requests, it sends the rest again. With alone, the
+// message has one request, and ends with that request's context.
 func (s *Service[Q, A]) send(gid shard.GID, list []*pending[Q, A], alone bool) {
 	for {
 		list = slices.DeleteFunc(list, func(p *pending[Q, A]) bool { return !p.depart() })
@@ -265,8 +265,9 @@ func (s *Service[Q, A]) call(gid shard.GID, list []*pending[Q, A], alone bool) (
 		})
 }
 
-// expiry returns the earliest deadline of the requests that write. If that is near, it leaves the
-// others some time, or under overload every message would expire with its oldest request.
+// expiry returns when the receiver must drop a message: at the earliest deadline of its writes, but no sooner
+// than an eighth of the timeout from now. Otherwise, under overload, every message would expire with its
+// oldest request. A write that is executed in that extra time has got -TIMEOUT.
 func (s *Service[Q, A]) expiry(list []*pending[Q, A]) time.Time {
 	var first, last time.Time
 	for _, p := range list {
