@@ -53,7 +53,7 @@ var formats = []struct{ label, dir, pattern string }{
 	// The versions, flags and framing of encodings.
 	{"archive", "internal/backup/archive", `\.(formatVersion|withFunctions|withPoints|withFamilies|withPatches|withCopies|copyMark)$`},
 	{"backup", "internal/backup", `\.((keyed|inherited)Bytes|continuedPrefix)$`},
-	{"standby", "internal/standby", `^(Role|Registration)\.[A-Z]|\.recoveryTerms$`},
+	{"standby", "internal/standby", `^Role\.[A-Z]|\.recoveryTerms$`},
 	{"topology", "node/peers/topology", `\.runningClosed$`},
 	{"consensus", "internal/consensus", `\.(envelopeVersion|GenerationTerms)$`},
 	{"databases", "group/databases", `\.(format|formatV[568]|dbBits|generationBits|highDB|hashBits)$`},

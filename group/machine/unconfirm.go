@@ -2,7 +2,6 @@ package machine
 
 import (
 	"shardkv/internal/shard"
-	"shardkv/internal/standby"
 	"shardkv/migrate"
 )
 
@@ -24,7 +23,7 @@ type registeredShards struct{ any, open bool }
 
 func (m *Machine) findRegistered() (found registeredShards) {
 	for s, h := range m.state.Shards {
-		if role := m.role(shard.ID(s)); role.Registration == standby.Registered && h.Status.Serves() {
+		if role := m.role(shard.ID(s)); role.HasStandby() && h.Status.Serves() {
 			found.any = true
 			found.open = found.open || !role.Closed()
 		}

@@ -3,6 +3,7 @@ package backup
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -20,6 +21,24 @@ const (
 // FollowerLife is for how many ms after its last heartbeat a follower stays the one that applies points.
 const FollowerLife = 8000
 
+// TicketLife is how long a Ticket is valid.
+const TicketLife = 5 * time.Second
+
+// Ticket says which node has answered a request, and when. A change that opens a primary must bring one that is
+// still valid, since the standby may be promoted while that change stalls.
+type Ticket struct {
+	Process string        `json:"process"` // changes when the node restarts
+	Uptime  time.Duration `json:"uptime"`
+}
+
+// Left returns for how long the ticket is still valid at the node that has just issued another.
+func (t Ticket) Left(now Ticket) time.Duration {
+	if t.Process != now.Process {
+		return 0
+	}
+	return t.Uptime + TicketLife - now.Uptime
+}
+
 // RoleRequest reads the states of all shards, or with Next replaces them. After an error, any of them may be replaced.
 type RoleRequest struct {
 	Cluster string         `json:"cluster,omitempty"` // its id, which a change needs
@@ -30,8 +49,8 @@ type RoleRequest struct {
 	Partial bool       `json:"partial,omitempty"` // a read leaves out the groups that do not answer
 	Only    []shard.ID `json:"only,omitempty"`    // the shards that Terms and Next are for; nil for all
 
-	// Process is that of the Site whose states were read. Only a change that ConfirmsNodes has it.
-	Process string `json:"process,omitempty"`
+	Ticket Ticket `json:"ticket,omitzero"` // of a Site; only in a change that ConfirmsNodes
+	Renew  bool   `json:"renew,omitempty"` // asks only for a new one
 
 	// Incoming asks only whether so many bytes of records would fit once Empty is emptied.
 	Incoming int64 `json:"incoming,omitempty"`
@@ -60,8 +79,8 @@ func (req RoleRequest) Command(s shard.ID) kv.Command {
 type Site struct {
 	Cluster  string          `json:"cluster"`
 	Version  version.Cluster `json:"version,omitempty"` // 0 at a node of release 0.8.0
-	Process  string          `json:"process,omitempty"` // changes when the node that answers restarts
-	Nodes    []string        `json:"nodes"`             // as in a Cut
+	Ticket   Ticket          `json:"ticket,omitzero"`
+	Nodes    []string        `json:"nodes"` // as in a Cut
 	Families *shard.Families `json:"key_families,omitempty"`
 	Followed bool            `json:"followed"`           // `backup follow` has been heard in time
 	Follower string          `json:"follower,omitempty"` // the one that applies points at a standby, if any does

@@ -177,14 +177,17 @@ func (all Shards) Open() Shards {
 	return all.next(func(s *State) { *s = State{Point: s.Point, Registration: s.Registration} })
 }
 
-// Registered says whether the shards know of a standby. Both sites are then at cluster version 9.
+// Registered says whether all shards know of a standby. Both sites are then at cluster version 9.
 func (all Shards) Registered() bool {
-	return !slices.ContainsFunc(all, func(s State) bool { return s.Registration != Registered })
+	return !slices.ContainsFunc(all, func(s State) bool { return !s.HasStandby() })
 }
 
-// Has says whether any shard has a registration.
-func (all Shards) Has(r Registration) bool {
-	return slices.ContainsFunc(all, func(s State) bool { return s.Registration == r })
+// AnyRegistered says whether a shard knows of a standby.
+func (all Shards) AnyRegistered() bool { return slices.ContainsFunc(all, State.HasStandby) }
+
+// RegisteredAt says whether all shards know of a standby at one destination.
+func (all Shards) RegisteredAt(r Registration) bool {
+	return !slices.ContainsFunc(all, func(s State) bool { return !s.HasStandby() || s.Registration != r })
 }
 
 // Confirm opens the shards that are Unconfirmed.
@@ -208,6 +211,8 @@ type Owner struct {
 	Since   int64            // the number of the last point before the present one took over
 	Final   bool             // the newest point is its final one, and of this term
 	Former  map[string]int64 // the earlier ones, each with the time of its last point in ms
+
+	Destination Registration // Unregistered if it has no terms
 }
 
 // Knows says whether a cluster's points belong to the destination's history.
@@ -219,8 +224,11 @@ func (o Owner) Knows(cluster string) bool {
 // NeedsForce says whether another cluster may still be open for the destination.
 func (o Owner) NeedsForce(cluster string) bool { return o.Cluster != cluster && !o.Final }
 
-// Confirms says whether the terms let a cluster open that was down. A destination without a term has no standby, so it cannot tell.
-func (o Owner) Confirms(cluster string) bool { return o.Cluster == cluster && o.Term > 0 }
+// Confirms says whether the shards of a cluster that was down may open. Only the standby's destination can tell.
+func (o Owner) Confirms(cluster string, all Shards) bool {
+	elsewhere := func(s State) bool { return s.Role == Unconfirmed && s.Registration != o.Destination }
+	return o.Cluster == cluster && !slices.ContainsFunc(all, elsewhere)
+}
 
 // Succeeds says whether another cluster has taken the destination from this one.
 func (o Owner) Succeeds(cluster string) bool { return o.Cluster != cluster && o.Knows(cluster) }

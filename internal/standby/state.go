@@ -25,14 +25,14 @@ const (
 	roles
 )
 
-// Registration says whether a primary has a standby. Its numbers are part of the log's format.
-type Registration uint8
+// Registration names the destination at which a primary's standby has registered. It exists from cluster version 9 on.
+type Registration uint64
 
-// All but Unregistered exist from cluster version 9 on.
 const (
-	Unregistered Registration = iota
-	Registered
-	Forgotten // `backup follow` has yet to remove the registration from the destination
+	// Unregistered is that of a cluster without a standby.
+	Unregistered Registration = 0
+	// RegistrationBits is how many a Registration may have.
+	RegistrationBits = 48
 )
 
 // Point names a restore point. The zero value is none.
@@ -100,10 +100,13 @@ func (s State) Recovered() State {
 }
 
 // NeedsTerms says whether the state exists only from cluster version 9 on.
-func (s State) NeedsTerms() bool { return s.Role == Unconfirmed || s.Registration != Unregistered }
+func (s State) NeedsTerms() bool { return s.Role == Unconfirmed || s.HasStandby() }
+
+// HasStandby says whether one has registered.
+func (s State) HasStandby() bool { return s.Registration != Unregistered }
 
 // OpenWithStandby says whether the shard must close after the whole cluster was down.
-func (s State) OpenWithStandby() bool { return !s.Closed() && s.Registration == Registered }
+func (s State) OpenWithStandby() bool { return !s.Closed() && s.HasStandby() }
 
 // Unconfirm closes such a shard.
 func (s State) Unconfirm() State {
@@ -147,7 +150,7 @@ func ReadState(r *wire.Reader) (s State) {
 	s.Steps = r.Int(math.MaxInt)
 	s.Point = readPoint(r)
 	s.Run.Target = readPoint(r)
-	flags := r.Int(flagReload | flagStale | flagRegistration*int(Forgotten))
+	flags := r.Int(flagRegistration<<RegistrationBits - 1)
 	s.Registration = Registration(flags / flagRegistration)
 	s.Run.Reload = flags&flagReload != 0
 	s.Stale = flags&flagStale != 0

@@ -92,15 +92,15 @@ func (o Options) watchTerm(ctx context.Context) {
 		if err != nil {
 			continue
 		}
-		if s.Shards.Role() == standby.Primary && s.Shards.Has(standby.Registered) {
+		if s.Shards.Role() == standby.Primary && s.Shards.AnyRegistered() {
 			err = s.checkTerm(ctx)
 		}
 		switch {
 		case s.Shards.Role() == standby.Deposed:
 			return
 		case err == nil && ctx.Err() == nil && s.Shards.Unconfirmed():
-			warner.warn(fmt.Sprintf("this cluster stays closed, since %s cannot be read or has no registered standby: "+
-				"follow the standby's destination, or if that cluster was not promoted, run `shardkv standby open`", o.Storage.path("")))
+			warner.warn(fmt.Sprintf("this cluster stays closed, since %s cannot be read or is not its standby's destination: "+
+				"follow that one, or if the standby was not promoted, run `shardkv standby open`", o.Storage.path("")))
 		}
 	}
 }

@@ -73,13 +73,27 @@ func (s *site) change(ctx context.Context, next standby.Shards, empty backup.Rep
 		req.Terms = append(req.Terms, state.Term)
 	}
 	if req.ConfirmsNodes() {
-		req.Process = s.Process
+		req.Ticket = s.Ticket
 	}
 	if err := s.Post(ctx, backup.PathRole, req, new(backup.Site)); err != nil {
 		return err
 	}
 	s.Shards = next
 	return nil
+}
+
+// open is change for shards that open if isOwner, which reads the destination, returns nil. That read
+// follows the ticket, so a forced promotion that it has missed outlasts the ticket.
+func (s *site) open(ctx context.Context, next standby.Shards, isOwner func(context.Context) error) error {
+	var renewed backup.Site
+	if err := s.Post(ctx, backup.PathRole, backup.RoleRequest{Renew: s.Version >= version.Terms}, &renewed); err != nil {
+		return err
+	}
+	s.Ticket = renewed.Ticket
+	if err := isOwner(ctx); err != nil {
+		return err
+	}
+	return s.change(ctx, next, nil)
 }
 
 // head is the end of a destination's history.
@@ -127,7 +141,7 @@ func headAt(ctx context.Context, s Storage, c catalog, newest Point) (head, erro
 		m.lineage = lineage{Number: newest.number, Base: newest.base}
 	}
 	final := m.Final && m.Cluster == c.Cluster && m.Term == c.Term
-	owner := standby.Owner{Cluster: c.Cluster, Term: c.Term, Since: c.terms.since, Final: final, Former: c.Former}
+	owner := standby.Owner{Cluster: c.Cluster, Term: c.Term, Since: c.terms.since, Final: final, Former: c.Former, Destination: c.terms.destination}
 	return head{owner, m, c.ClusterVersion}, err
 }
 
@@ -183,15 +197,29 @@ func (s *site) checkTerm(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return nil // Saving reports a destination that cannot be read.
-	case h.Confirms(s.id()) && s.Shards.Unconfirmed() && s.saves() && s.listsStandby(ctx):
-		s.note("no standby was promoted while this cluster was down, so it opens")
-		return s.change(ctx, s.Shards.Confirm(), nil)
+	case h.Confirms(s.id(), s.Shards) && s.Shards.Unconfirmed() && s.saves():
+		return s.confirm(ctx)
 	case h.Cluster == s.id():
 		return nil
 	case h.Succeeds(s.id()):
 		return s.closeIfDeposed(ctx, h)
 	}
 	return otherClusterError(s.Storage, h.Cluster, s.id())
+}
+
+// confirm reads only the terms again, so that a slow destination does not use up the ticket.
+func (s *site) confirm(ctx context.Context) error {
+	err := s.open(ctx, s.Shards.Confirm(), func(ctx context.Context) error {
+		t, err := readTerms(ctx, s.Storage)
+		if err == nil && t.owner != s.id() {
+			return errors.New("the destination's owner has just changed")
+		}
+		return err
+	})
+	if err == nil {
+		s.note("no standby was promoted while this cluster was down, so it opens")
+	}
+	return err
 }
 
 func (s *site) closeIfDeposed(ctx context.Context, h head) error {

@@ -50,6 +50,9 @@ type simCluster struct {
 	stalls  bool      // one of its next writes to the destination stalls
 	// ahead is by how much its clock is wrong in the times of points. Keys expire by the right one, so that they can be compared.
 	ahead time.Duration
+
+	stallsOpening  bool // the next request that opens it is kept in stalledOpening
+	stalledOpening backup.RoleRequest
 }
 
 func newSimCluster(w *standbyWorld, id string, groups int) *simCluster {
@@ -249,14 +252,18 @@ func (c *simCluster) follower() string {
 	return c.heard
 }
 
+func (c *simCluster) ticket() backup.Ticket {
+	return backup.Ticket{Process: fmt.Sprint(c.boots), Uptime: time.Duration(time.Now().UnixNano())}
+}
+
 func (c *simCluster) role(req backup.RoleRequest, site *backup.Site) error {
-	if c.down != 0 && !req.Partial && req.Only == nil {
+	if c.down != 0 && !req.Partial && !req.Renew && req.Only == nil {
 		return Transient{Err: errOutage}
 	}
 	if req.Next != nil {
 		return c.changeRoles(req)
 	}
-	*site = backup.Site{Cluster: c.id, Process: fmt.Sprint(c.boots), Version: c.version, Follower: c.follower(), Followed: time.Now().Before(c.overdue)}
+	*site = backup.Site{Cluster: c.id, Ticket: c.ticket(), Version: c.version, Follower: c.follower(), Followed: time.Now().Before(c.overdue)}
 	for s, state := range c.states() {
 		if c.config.Owners[s] == c.down {
 			continue
@@ -290,7 +297,12 @@ type shardCommand struct {
 }
 
 func (c *simCluster) changeRoles(req backup.RoleRequest) error {
-	if req.ConfirmsNodes() && req.Process != fmt.Sprint(c.boots) {
+	if req.ConfirmsNodes() && c.stallsOpening {
+		c.stallsOpening = false
+		c.stalledOpening = req
+		return Transient{Err: errOutage, InDoubt: true}
+	}
+	if req.ConfirmsNodes() && req.Ticket.Left(c.ticket()) <= 0 {
 		return Transient{Err: errOutage}
 	}
 	var cmds []shardCommand

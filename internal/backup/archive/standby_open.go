@@ -34,11 +34,11 @@ func Forget(ctx context.Context, o Options) (had bool, err error) {
 		if s.Shards.Role() != standby.Primary {
 			return errNoPrimary
 		}
-		if !s.Shards.Has(standby.Registered) {
+		if !s.Shards.AnyRegistered() {
 			return nil
 		}
 		had = true
-		return s.change(ctx, s.Shards.Confirm().Register(standby.Forgotten), nil)
+		return s.change(ctx, s.Shards.Confirm().Register(standby.Unregistered), nil)
 	})
 	return had, err
 }

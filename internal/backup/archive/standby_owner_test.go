@@ -59,9 +59,81 @@ func TestForgottenDestinationConfirmsNothing(t *testing.T) {
 		s.promoteWith(s.west, true)
 		s.bootEast()
 		s.wantOpen(s.primary)
-		if h, err := readHead(s.ctx, first); err != nil || !h.Confirms("east") {
+		if h, err := readHead(s.ctx, first); err != nil || h.Cluster != "east" || h.Term == 0 {
 			s.t.Errorf("the first destination has no term of the old primary: %+v, %v", h.Owner, err)
 		}
+	})
+}
+
+// No follower runs at the first destination while the standby leaves it.
+func TestStaleRegistrationConfirmsNothing(t *testing.T) {
+	for _, forgets := range []bool{false, true} {
+		withRegisteredStandby(t, func(s *twoSites) {
+			first := s.east
+			if forgets {
+				_, err := Forget(s.ctx, s.east)
+				must(s.t, err)
+			}
+			s.east.Storage = &memStorage{files: map[string][]byte{}}
+			s.west.Storage = s.east.Storage
+			_, err := Demote(s.ctx, s.west, true)
+			must(s.t, err)
+			s.followBoth()
+			s.forced = true
+			s.promoteWith(s.west, true)
+			s.bootEast()
+			_, err = Promote(s.ctx, first, false)
+			s.wantError(err, "not the standby's destination")
+			defer s.startFollow(first)()
+			s.wantOpen(s.primary)
+		})
+	}
+}
+
+func TestPrimaryIsConfirmedAtItsNewDestination(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		first := s.east
+		s.east.Storage = &memStorage{files: map[string][]byte{}}
+		s.west.Storage = s.east.Storage
+		_, err := Demote(s.ctx, s.west, true)
+		must(s.t, err)
+		s.followBoth()
+		s.startFollow(first)()
+		s.bootEast()
+		defer s.startFollow(s.east)()
+		s.wantOpen(s.primary, 0, 1, 2, 3)
+	})
+}
+
+// In a folder, a forced promotion would otherwise be faster than a ticket expires.
+func TestConfirmationThatStallsOpensNothing(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		s.bootEast()
+		s.forced = true
+		stalled, err := s.east.readSite(s.ctx)
+		must(s.t, err)
+		err = stalled.open(s.ctx, stalled.Shards.Confirm(), func(context.Context) error {
+			s.promoteWith(s.west, true)
+			return nil
+		})
+		if !isTransient(err) {
+			s.t.Errorf("the confirmation got %v", err)
+		}
+		s.wantOpen(s.primary)
+	})
+}
+
+func TestSlowDestinationConfirms(t *testing.T) {
+	withRegisteredStandby(t, func(s *twoSites) {
+		s.bootEast()
+		slow := s.east
+		slow.Storage = readHooked{s.east.Storage, func(string) error {
+			wake.Sleep(s.ctx, 3*time.Second)
+			return nil
+		}}
+		_, err := slow.readSiteToFollow(s.ctx)
+		must(s.t, err)
+		s.wantOpen(s.primary, 0, 1, 2, 3)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"shardkv/internal/backup"
 	"shardkv/internal/backup/delta"
+	"shardkv/internal/base/wake"
 	"shardkv/internal/standby"
 )
 
@@ -61,7 +62,7 @@ type promoter struct {
 	Promotion
 	force      bool
 	dest       *destination // nil until it is locked
-	owns       bool         // the destination names this cluster
+	owned      time.Time    // since when the destination names this cluster, or zero
 	newest     Point
 	hasStandby bool          // the old primary becomes one, and both sites are at cluster version 9
 	last       standby.Point // the newest with the old primary's writes; zero until noteLoss
@@ -122,14 +123,15 @@ func (p *promoter) promote(ctx context.Context) error {
 	if err := p.takeDestination(ctx, h); err != nil {
 		return err
 	}
-	if err := p.dest.check(ctx); err != nil {
-		return err
+	// A confirmation of the old primary may be on its way, with a ticket from before the new term.
+	if p.WritesLost && p.dest.hasTerms() && !wake.Sleep(ctx, backup.TicketLife-time.Since(p.owned)) {
+		return ctx.Err()
 	}
 	open := p.Shards.Open()
 	if p.hasStandby {
-		open = open.Register(standby.Registered)
+		open = open.Register(p.dest.id())
 	}
-	return p.change(ctx, open, nil)
+	return p.open(ctx, open, p.dest.check)
 }
 
 func (p *promoter) checkOwner(h head) error {
@@ -138,6 +140,9 @@ func (p *promoter) checkOwner(h head) error {
 	}
 	if h.Cluster != p.id() {
 		return fmt.Errorf("this cluster is no standby, and %s belongs to the cluster %s: check --addr, or run `shardkv standby demote` first", p.Storage.path(""), h.Cluster)
+	}
+	if !h.Confirms(p.id(), p.Shards) {
+		return fmt.Errorf("%s is not the standby's destination: name that one, or if the standby was not promoted, run `shardkv standby open`", p.Storage.path(""))
 	}
 	return nil
 }
@@ -191,7 +196,7 @@ func (m *manifest) mayBeHandover() bool {
 
 // takeDestination names the cluster as the owner, unless this promotion has done that.
 func (p *promoter) takeDestination(ctx context.Context, h head) error {
-	if p.owns {
+	if !p.owned.IsZero() {
 		return nil
 	}
 	if !p.bothFinalized(h) {
@@ -201,13 +206,9 @@ func (p *promoter) takeDestination(ctx context.Context, h head) error {
 	if err := p.dest.takeOver(ctx, p.id(), p.newest, withTerm); err != nil {
 		return err
 	}
-	p.owns = true
-	own, others, _ := p.listRegistrations(ctx)
-	if p.hasStandby && len(others) == 0 { // The old primary may be lost before it has registered itself.
-		name, data := registration{Cluster: p.last.Cluster, FileUsers: p.FileUsers}.file()
-		_ = p.Storage.put(ctx, standbysDir+name, data) // A promotion needs no room.
-	}
-	_ = p.removeRegistrations(ctx, own) // One that stays only makes the next primary wait for its follower.
+	p.owned = time.Now()
+	own, _, _ := p.listRegistrations(ctx)
+	_ = p.removeRegistrations(ctx, own) // or its follower does
 	return nil
 }
 

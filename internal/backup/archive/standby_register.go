@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"shardkv/internal/standby"
 	"shardkv/internal/version"
 )
 
@@ -60,12 +59,6 @@ func (r *registrar) register(ctx context.Context, s *site, h head) error {
 	return s.removeRegistrations(ctx, slices.DeleteFunc(own, func(old string) bool { return old == name }))
 }
 
-// listsStandby says whether another cluster is registered at the destination. Terms outlast `standby forget`.
-func (s *site) listsStandby(ctx context.Context) bool {
-	_, others, _ := s.listRegistrations(ctx)
-	return len(others) > 0
-}
-
 // listRegistrations returns the names in standbysDir of this cluster, and those of others.
 func (s *site) listRegistrations(ctx context.Context) (own, others []string, err error) {
 	names, err := s.Storage.list(ctx, standbysDir)
@@ -90,8 +83,11 @@ func (s *site) removeRegistrations(ctx context.Context, names []string) error {
 	return nil
 }
 
-// acceptRegistration records in a primary's shards that a standby has registered, or removes a registration
-// that they have forgotten. It begins the destination's first term, by which Follow confirms the cluster.
+// acceptRegistration records in a primary's shards that a standby has registered here. It begins the destination's
+// first term, by which Follow confirms the cluster.
+//
+// A registration that this follower has not seen arrive may be of a standby that was forgotten, or that has gone to
+// another destination. So it is removed, and a standby that still follows writes it again.
 func (w *Writer) acceptRegistration(ctx context.Context, s *site) error {
 	if s.Version < version.Terms {
 		return nil
@@ -100,31 +96,37 @@ func (w *Writer) acceptRegistration(ctx context.Context, s *site) error {
 	w.fileUsers = s.FileUsers
 	_ = s.relayFileUsers(ctx) // or before the next point
 	w.hasStandby = s.Shards.Registered() && w.dest.hasTerms()
-	if w.hasStandby {
+	if s.Shards.RegisteredAt(w.dest.id()) {
+		w.awaitsStandby = false
 		return nil
 	}
-	forgotten := s.Shards.Has(standby.Forgotten)
 	_, others, err := s.listRegistrations(ctx)
-	if err != nil || len(others) == 0 && !(forgotten && w.dest.hasTerms()) {
+	if err != nil {
 		return err
+	}
+	if len(others) == 0 {
+		w.awaitsStandby = true
+		return nil
 	}
 	if err := w.dest.claim(ctx, s.id()); err != nil {
 		return err
 	}
-	if forgotten {
-		if err := s.removeRegistrations(ctx, others); err != nil {
-			return err
-		}
-		return s.change(ctx, s.Shards.Register(standby.Unregistered), nil)
+	firstEver := !w.dest.hasTerms() && !s.Shards.AnyRegistered()
+	if !w.awaitsStandby && !firstEver {
+		err := s.removeRegistrations(ctx, others)
+		w.awaitsStandby = err == nil
+		return err
 	}
+	w.awaitsStandby = true // for the next attempt, if this one fails
 	if !w.dest.hasTerms() {
 		if err := w.dest.beginTerm(ctx, s.id(), w.newest); err != nil {
 			return err
 		}
 	}
-	if err := s.change(ctx, s.Shards.Register(standby.Registered), nil); err != nil {
+	if err := s.change(ctx, s.Shards.Register(w.dest.id()), nil); err != nil {
 		return err
 	}
+	w.awaitsStandby = false
 	w.hasStandby = true
 	s.note("a standby has registered, so after this cluster was down as a whole, it opens only once `backup follow` runs")
 	return nil

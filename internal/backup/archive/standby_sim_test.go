@@ -26,7 +26,7 @@ func TestStandbySeeds(t *testing.T) {
 	want := []string{
 		"switchovers", "forced promotions", "demotions given up", "kills", "stale terms", "recoveries within a run",
 		"patches", "several points at once", "reloads", "damage", "differences", "final points without a catalog",
-		"stalled writes", "promotions during a stall", "returns without follow", "restarts of the primary",
+		"stalled writes", "promotions during a stall", "returns without follow", "restarts of the primary", "late confirmations",
 	}
 	reached := testsize.Reached{}
 	missing := func(state string) bool { return reached[state] == 0 }
@@ -165,7 +165,7 @@ func (w *standbyWorld) run() {
 	w.await("STUCK", "the first point", func() bool { return w.standby.states().Whole() })
 	events := []func(){
 		w.switchOver, w.switchOver, w.switchOver, w.giveUpDemotion, w.fallBehind,
-		w.loseThePrimary, w.loseAStalledPrimary, w.loseThePrimaryForAWhile, w.restartThePrimary,
+		w.loseThePrimary, w.loseAStalledPrimary, w.loseThePrimaryForAWhile, w.restartThePrimary, w.loseAPrimaryThatIsConfirmed,
 	}
 	for range 5 {
 		wake.Sleep(w.ctx, time.Duration(w.intN(20))*time.Second)

@@ -179,3 +179,27 @@ func (w *standbyWorld) restartThePrimary() {
 	w.await("STUCK", "all groups to open", allOpen)
 	w.locked(func() { w.reached["restarts of the primary"]++ })
 }
+
+// loseAPrimaryThatIsConfirmed promotes by force while the confirmation of a restarted primary is on its way.
+func (w *standbyWorld) loseAPrimaryThatIsConfirmed() {
+	old := w.primary
+	w.powerOff()
+	w.powerOn(old)
+	w.locked(func() {
+		old.down = 0
+		old.stallsOpening = true
+	})
+	w.hold(nil)
+	w.await("STUCK", "a confirmation", func() bool { return !old.stallsOpening })
+	w.hold(old)
+	w.promoteByForce()
+	w.locked(func() {
+		_ = old.changeRoles(old.stalledOpening)
+		if old.states().AnyOpen() {
+			w.fail("CONFIRMED", "%s has opened after it was replaced: %+v", old.id, old.states())
+		}
+		w.reached["late confirmations"]++
+	})
+	w.hold(nil)
+	w.discardOldPrimary("DEPOSED")
+}

@@ -1,12 +1,17 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
+
+	"shardkv/internal/standby"
 )
 
 const termsDir = "terms/"
@@ -19,6 +24,8 @@ var termName = regexp.MustCompile(`^(\d{10})\.(?:(\d{1,18})\.([\w-]+)\.([\w-]+)|
 type terms struct {
 	names   []string // of terms and claims, in order
 	claimed int64    // the highest number in names
+
+	destination standby.Registration // tells it from others, by a hash of its first claim
 
 	number int64 // of the highest term; 0 if there is none
 	owner  string
@@ -45,6 +52,8 @@ func (t *terms) add(name string) {
 	t.claimed, _ = strconv.ParseInt(fields[1], 10, 64) // The pattern admits only numbers.
 	from, to := fields[3], fields[4]
 	if to == "" {
+		hash := sha256.Sum256([]byte(name))
+		t.destination = cmp.Or(t.destination, standby.Registration(binary.BigEndian.Uint64(hash[:])>>(64-standby.RegistrationBits)))
 		return
 	}
 	if t.number == 0 {
@@ -84,6 +93,13 @@ func (d *destination) hasTerms() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.catalog.Term > 0
+}
+
+// id returns what a primary's shards record of the destination, once that has terms.
+func (d *destination) id() standby.Registration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.catalog.terms.destination
 }
 
 // beginTerm makes a cluster the owner. It first claims the next number, and then checks that it still has

@@ -24,8 +24,9 @@ type Writer struct {
 
 	demoted *site // set if the next point is the cluster's final one
 	// hasStandby says that one has registered, so both sites are at cluster version 9.
-	hasStandby bool
-	fileUsers  string // as in backup.Site
+	hasStandby    bool
+	awaitsStandby bool   // it has seen the destination without a registration
+	fileUsers     string // as in backup.Site
 
 	newest  Point        // zero at an empty destination
 	parent  *pinnedPoint // the newest point, if this Writer saved or resumed it

@@ -58,7 +58,7 @@ func TestConfirmationFromBeforeARestartIsRefused(t *testing.T) {
 	must(t, east.Start())
 	var late backup.RoleRequest
 	awaitSite(t, east, func(s backup.Site) bool {
-		late = backup.RoleRequest{Cluster: s.Cluster, Process: s.Process, Next: s.Shards.Confirm()}
+		late = backup.RoleRequest{Cluster: s.Cluster, Ticket: s.Ticket, Next: s.Shards.Confirm()}
 		for _, state := range s.Shards {
 			late.Terms = append(late.Terms, state.Term)
 		}

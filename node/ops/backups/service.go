@@ -76,7 +76,8 @@ type Config struct {
 // Service implements api.Backups.
 type Service struct {
 	cfg     Config
-	process string // see backup.Site
+	process string // see backup.Ticket
+	started time.Time
 	calls   peercall.Network
 	pins    pins.Table[pinID, pin]
 	drops   dropLog
@@ -89,7 +90,7 @@ type Service struct {
 
 // New returns the service and has it answer the other nodes.
 func New(c Config) *Service {
-	s := &Service{cfg: c, process: rand.Text(), calls: peercall.WithLoopback(c.Self, c.Net)}
+	s := &Service{cfg: c, process: rand.Text(), started: time.Now(), calls: peercall.WithLoopback(c.Self, c.Net)}
 	s.loadHistory()
 	historyCall.Handle(s.calls, s.serveHistory)
 	knownCall.Handle(s.calls, func(context.Context, string, peercall.None) (history, error) { return s.known(), nil })

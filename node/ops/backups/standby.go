@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"shardkv/internal/backup"
 	"shardkv/internal/diag"
@@ -22,6 +23,7 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 		err = s.changeRoles(ctx, req)
 	case !s.cfg.Peers.Joined():
 		err = api.Unavailable("this node has not joined its cluster yet")
+	case req.Renew:
 	case req.Incoming > 0:
 		site.NoRoom = whyNoRoom(s.cfg.Peers.Table(), req.Incoming, req.Empty)
 	case req.Partial:
@@ -30,7 +32,7 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 		site.Shards, err = s.readRoles(ctx, s.allShards())
 	}
 	site.Cluster = s.cfg.Cluster()
-	site.Process = s.process
+	site.Ticket = s.ticket()
 	site.Version = s.cfg.Net.Version()
 	site.Nodes = s.httpAddresses()
 	site.Families = s.cfg.Peers.Config().Families
@@ -40,6 +42,10 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 	site.OtherFileUsers = s.known().Other.FileUsers
 	site.UsersDiffer = s.usersDiffer()
 	return site, err
+}
+
+func (s *Service) ticket() backup.Ticket {
+	return backup.Ticket{Process: s.process, Uptime: time.Since(s.started)}
 }
 
 // readAnsweringRoles asks each group by itself, and fails only if none answers.
@@ -100,9 +106,13 @@ func (s *Service) changeRoles(ctx context.Context, req backup.RoleRequest) error
 		return api.Invalid("want a term and a state for each of %d shards", len(shards))
 	}
 	if req.ConfirmsNodes() {
-		if req.Process != s.process { // The cluster may have been down and replaced since the sender looked.
-			return api.Unavailable("the states were read at another node, or before this one restarted: try again")
+		left := req.Ticket.Left(s.ticket())
+		if left <= 0 {
+			return api.Unavailable("the request is late, or its states were read at another node or before this one restarted: try again")
 		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, left)
+		defer cancel()
 		s.announce(ctx, history{Confirmed: true}) // or their leaders would close them again
 	}
 	if _, err := s.inEachShard(ctx, shards, req.Command); err != nil {
