@@ -62,7 +62,7 @@ func (m *Machine) emitEvents(tx Tx, s shard.ID, w *kv.Write, at int64) {
 // emitExpired reports that a Tick has deleted the row of a key.
 func (m *Machine) emitExpired(tx Tx, s shard.ID, keyRow []byte, old kv.Value) {
 	db, place := splitKeyRow(keyRow)
-	m.recordEvents(tx, s, db, place[hashLen:], old.ExpiryEvents(), false)
+	m.recordEvents(tx, s, db, place[hashLen:], old.ExpiryEvents())
 	for _, e := range old.ExpiryEvents() {
 		m.emitEvent(s, db, place[hashLen:], uint8(e))
 	}

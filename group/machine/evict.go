@@ -69,7 +69,7 @@ func (m *Machine) evict(tx Tx, e eviction, res *Result) {
 		if budget <= 0 || !usage.MayEvict(size) {
 			return
 		}
-		m.recordEvents(tx, s, e.db, key, []kv.Event{kv.EventEvicted}, false)
+		m.recordEvents(tx, s, e.db, key, []kv.Event{kv.EventEvicted})
 		m.emitEvent(s, e.db, key, uint8(kv.EventEvicted))
 		if old.Type == kv.String {
 			m.deleteString(tx, s, row, old)

@@ -42,34 +42,49 @@ func (m *Machine) followed(s shard.ID, db uint8, key []byte) bool {
 
 // recordWrite records the events of a write that was decided at a log time, and the expiry of what it replaces.
 func (m *Machine) recordWrite(tx Tx, s shard.ID, w *kv.Write, at int64) {
-	if len(w.Events) == 0 || !m.followed(s, w.DB, w.Key) {
+	if len(w.Events) == 0 {
 		return
 	}
 	events := w.Events
-	if old, found := newRows(tx, s, m.state.Shards[s].Birth, m.generations(s)).Get(w.DB, w.Key); found && kv.Expired(old, at) {
-		events = slices.Concat(old.ExpiryEvents(), events)
+	unread := m.due[s] != 0 // A shard without hints has no key with an expiry.
+	for _, o := range m.outboxes(s) {
+		if !o.follows(w.DB, w.Key) {
+			continue
+		}
+		if unread {
+			unread = false
+			if old, found := newRows(tx, s, m.state.Shards[s].Birth, m.generations(s)).Get(w.DB, w.Key); found && kv.Expired(old, at) {
+				events = slices.Concat(old.ExpiryEvents(), events)
+			}
+		}
+		m.addEvents(tx, o, w.DB, w.Key, events, len(w.Events) == kv.MaxEvents)
 	}
-	m.recordEvents(tx, s, w.DB, w.Key, events, len(w.Events) == kv.MaxEvents)
 }
 
-// recordEvents adds events to the outboxes that want them. incomplete says that the key has had others too.
-func (m *Machine) recordEvents(tx Tx, s shard.ID, db uint8, key []byte, events []kv.Event, incomplete bool) {
+// recordEvents adds the events of a key that is removed without a write to the outboxes that follow it.
+func (m *Machine) recordEvents(tx Tx, s shard.ID, db uint8, key []byte, events []kv.Event) {
 	for _, o := range m.outboxes(s) {
-		switch {
-		case !o.follows(db, key):
-		case o.feed.IsStream(db, key):
-			if incomplete || slices.ContainsFunc(events, feed.EndsStream) {
-				m.addRecord(tx, o, feed.Deleted)
+		if o.follows(db, key) {
+			m.addEvents(tx, o, db, key, events, false)
+		}
+	}
+}
+
+// addEvents adds the events that an outbox wants of a key that it follows. incomplete says that the key has had others too.
+func (m *Machine) addEvents(tx Tx, o *outbox, db uint8, key []byte, events []kv.Event, incomplete bool) {
+	switch {
+	case o.feed.IsStream(db, key):
+		if incomplete || slices.ContainsFunc(events, feed.EndsStream) {
+			m.addRecord(tx, o, feed.Deleted)
+		}
+	case !m.feeds.shards[o.shard].list.HasStream(db, key):
+		for _, e := range events {
+			if e = feed.Shown(e); o.feed.Wants(e) {
+				m.addRecord(tx, o, feed.Entry{Event: e, Text: key})
 			}
-		case !m.feeds.shards[s].list.HasStream(db, key):
-			for _, e := range events {
-				if e = feed.Shown(e); o.feed.Wants(e) {
-					m.addRecord(tx, o, feed.Entry{Event: e, Text: key})
-				}
-			}
-			if incomplete {
-				m.addRecord(tx, o, feed.Lost)
-			}
+		}
+		if incomplete {
+			m.addRecord(tx, o, feed.Lost)
 		}
 	}
 }
@@ -195,8 +210,7 @@ func (m *Machine) saveOutboxes(tx Tx) {
 		}
 		o.stale = false
 		o.unsaved = false
-		m.feeds.view = nil
-		m.view = nil
+		m.republish(o)
 	}
 	m.feeds.unsaved = m.feeds.unsaved[:0]
 	m.feeds.recorded = 0

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/google/btree"
+
 	"shardkv/internal/feed"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -18,7 +20,7 @@ type FeedView struct {
 	newest    feed.List
 	num       uint64 // the lowest of their lists
 	unsettled bool
-	pending   []pendingOutbox // those that have blocks or are stopped, by shard
+	pending   *btree.BTreeG[pendingOutbox] // those that have blocks or are stopped, by feed and shard
 }
 
 type pendingOutbox struct {
@@ -26,30 +28,58 @@ type pendingOutbox struct {
 	shard shard.ID
 }
 
-var noFeeds FeedView
+func newPending() *btree.BTreeG[pendingOutbox] {
+	return btree.NewG(8, func(a, b pendingOutbox) bool { return a.ID < b.ID || a.ID == b.ID && a.shard < b.shard })
+}
 
+var noFeeds = FeedView{pending: newPending()}
+
+// publishFeeds walks all outboxes only after feedsChanged.
 func (m *Machine) publishFeeds() *FeedView {
 	if m.feeds.shards == nil {
 		return &noFeeds
 	}
-	if m.feeds.view != nil {
-		return m.feeds.view
-	}
-	v := &FeedView{num: math.MaxUint64}
-	for s, sf := range m.servedFeeds {
-		v.num = min(v.num, sf.list.Num)
-		if sf.list.Num > v.newest.Num {
-			v.newest = sf.list
-		}
-		for _, o := range sf.outboxes {
-			if o.Bytes() > 0 || o.State == feed.Stopped {
-				v.pending = append(v.pending, pendingOutbox{o.Outbox, s})
-				v.unsettled = v.unsettled || m.unsettled(o)
+	if m.feeds.draft == nil {
+		v := &FeedView{num: math.MaxUint64, pending: newPending()}
+		m.feeds.draft = v
+		for _, sf := range m.servedFeeds {
+			v.num = min(v.num, sf.list.Num)
+			if sf.list.Num > v.newest.Num {
+				v.newest = sf.list
+			}
+			for _, o := range sf.outboxes {
+				m.republish(o)
 			}
 		}
 	}
-	m.feeds.view = v
-	return v
+	if m.feeds.view == nil {
+		m.feeds.view = new(*m.feeds.draft)
+		m.feeds.view.pending = m.feeds.draft.pending.Clone()
+	}
+	return m.feeds.view
+}
+
+// republish has the next view show an outbox as it is now. Only a Feeds entry settles one, and that drops the draft.
+func (m *Machine) republish(o *outbox) {
+	m.feeds.view = nil
+	m.view = nil
+	switch v := m.feeds.draft; {
+	case v == nil || !m.state.Shards[o.shard].Status.Serves():
+	case o.Bytes() > 0 || o.State == feed.Stopped:
+		v.pending.ReplaceOrInsert(pendingOutbox{o.Outbox, o.shard})
+		v.unsettled = v.unsettled || m.unsettled(o)
+	default:
+		v.pending.Delete(pendingOutbox{o.Outbox, o.shard})
+	}
+}
+
+// pendingOf returns the pending outboxes of a feed.
+func (v *FeedView) pendingOf(id uint64) (list []pendingOutbox) {
+	v.pending.AscendRange(pendingOutbox{Outbox: feed.Outbox{ID: id}}, pendingOutbox{Outbox: feed.Outbox{ID: id + 1}}, func(o pendingOutbox) bool {
+		list = append(list, o)
+		return true
+	})
+	return list
 }
 
 // Feeds returns the same value as long as nothing about the feeds has changed.
@@ -63,10 +93,10 @@ func (v *FeedView) Wants(list feed.List) bool { return v.num < list.Num || v.uns
 
 // HasBlocks says whether a feed has something to relay.
 func (v *FeedView) HasBlocks(id uint64) bool {
-	return slices.ContainsFunc(v.pending, func(o pendingOutbox) bool { return o.relays(id) })
+	return slices.ContainsFunc(v.pendingOf(id), pendingOutbox.relays)
 }
 
-func (o *pendingOutbox) relays(id uint64) bool { return o.ID == id && o.State != feed.Stopped }
+func (o pendingOutbox) relays() bool { return o.State != feed.Stopped }
 
 func (v *View) block(r Reader, o *pendingOutbox, offset uint64) feed.Block {
 	row := feedPlace(make([]byte, 0, prefixLen+1+idLen+offsetLen), o.shard, v.shards[o.shard].birth, blockRow, o.ID)
@@ -80,11 +110,11 @@ func (v *View) block(r Reader, o *pendingOutbox, offset uint64) feed.Block {
 // Delivery returns the command that takes the oldest blocks of a feed to its stream, and says whether others
 // are left. A random begin gives all outboxes their turn. EncodeRelayed takes the command's reply.
 func (v *View) Delivery(r Reader, f *feed.Feed, begin int) (_ kv.Command, more bool) {
-	d, pending, weight := feed.Delivery{ID: f.ID}, v.feeds.pending, 0
+	d, pending, weight := feed.Delivery{ID: f.ID}, v.feeds.pendingOf(f.ID), 0
 	var entries []feed.Entry
 	for i := 0; i < len(pending) && weight < deliveryWeight; i++ {
 		o := &pending[(begin+i)%len(pending)]
-		if !o.relays(f.ID) {
+		if !o.relays() {
 			continue
 		}
 		run := feed.Run{Shard: o.shard, Position: feed.Position{Epoch: o.Epoch, Offset: o.First}}
@@ -125,15 +155,12 @@ func (v *View) FeedReport(r Reader, now int64) feed.Report {
 			figures.Entries = totals.entries
 			figures.Resets = totals.resets
 		}
-		for _, o := range v.feeds.pending {
-			if o.ID != f.ID {
-				continue
-			}
+		for _, o := range v.feeds.pendingOf(f.ID) {
 			figures.Backlog += o.Bytes()
 			if o.State != feed.Running {
 				figures.Starting = append(figures.Starting, int(o.shard))
 			}
-			if o.relays(f.ID) {
+			if o.relays() {
 				figures.Lag = max(figures.Lag, now-v.block(r, &o, o.First).Time())
 			}
 		}

@@ -34,7 +34,8 @@ type feeds struct {
 	recorded int          // bytes of its records
 
 	backlogs map[uint64]int64 // by feed, of the served shards; nil = to be summed up again
-	view     *FeedView        // nil once something changed
+	draft    *FeedView        // what the next view will show; nil = to be collected again
+	view     *FeedView        // a copy of it; nil once that has changed
 	loaded   feed.List        // the last that was read, which shards with the same list share
 }
 
@@ -103,6 +104,7 @@ func (m *Machine) findOutbox(s shard.ID, id uint64) *outbox {
 // feedsChanged follows a change of the lists, or of the shards that are served.
 func (m *Machine) feedsChanged() {
 	m.feeds.backlogs = nil
+	m.feeds.draft = nil
 	m.feeds.view = nil
 	m.view = nil
 }
