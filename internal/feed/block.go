@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/wire"
@@ -23,6 +24,12 @@ var (
 	Trimmed = Entry{Text: []byte("trimmed")}
 	Lost    = Entry{Text: []byte("lost")}
 )
+
+// IsEntry says whether an item of the reply to XRANGE has the fields of an Entry.
+func IsEntry(item kv.Reply) bool {
+	fields := item.Items[1].Items
+	return len(fields) == 4 && string(fields[0].Data) == "event" && slices.Contains([]string{"key", "reason"}, string(fields[2].Data))
+}
 
 // IsReset says whether the entry stands for events that the reader may have missed.
 func (e Entry) IsReset() bool { return e.Event == 0 }

@@ -110,6 +110,8 @@ func sortedSet(list [][]byte) [][]byte {
 type List struct {
 	Num   uint64 // grows with each edit; 0 = there has been none
 	Feeds []Feed // ascending by ID
+	// Dropping has the keys of up to MaxFeeds dropped feeds, until all groups have confirmed that.
+	Dropping []string
 }
 
 // Number implements settings.List.
@@ -158,7 +160,8 @@ func (l List) With(f Feed, now int64) List {
 // so that a ctrler that has lost edits does not use their numbers again.
 func (l List) Without(key []byte, now int64) List {
 	feeds := slices.DeleteFunc(slices.Clone(l.Feeds), func(f Feed) bool { return bytes.Equal(f.Key, key) })
-	return List{Num: max(l.Num+1, uint64(max(now, 0))), Feeds: feeds}
+	dropping := slices.DeleteFunc(slices.Clone(l.Dropping), func(other string) bool { return other == string(key) })
+	return List{Num: max(l.Num+1, uint64(max(now, 0))), Feeds: feeds, Dropping: dropping}
 }
 
 // Append appends the encoding that ReadList reads.
@@ -175,7 +178,7 @@ func (l List) Append(b []byte) []byte {
 			b = append(b, byte(e))
 		}
 	}
-	return b
+	return wire.AppendStrings(b, l.Dropping)
 }
 
 // ReadList reads what List.Append wrote. The result shares nothing with the input.
@@ -196,5 +199,6 @@ func ReadList(r *wire.Reader) List {
 		lastID = f.ID
 		l.Feeds = append(l.Feeds, f)
 	}
+	l.Dropping = r.Strings()
 	return l
 }

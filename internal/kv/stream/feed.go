@@ -53,6 +53,9 @@ func appendToFeed(s *kv.Stage) kv.Reply {
 	keep, size, longest := r.Uvarint(), int64(r.Uvarint()), r.Uvarint()
 	last, now, items := laterID(x.last, idOf(r.Rest())), uint64(s.ToWall(s.Now)), s.Args[2:]
 	old := x.Len
+	if longest == 0 && old > 0 && !feed.IsEntry(x.read(minID, maxID, kv.Left, 1)[0]) { // A program's own entries would be trimmed.
+		return s.Fail("ERR the stream has entries that no feed has written: delete it, or drop the feed")
+	}
 	for _, item := range items {
 		if last.ms == maxID.ms {
 			return s.Fail("ERR the stream has exhausted the last possible ID: drop the feed, and delete the stream")
@@ -86,6 +89,9 @@ func appendToFeed(s *kv.Stage) kv.Reply {
 // The newest of them becomes a reset, which only readers that are behind it will see.
 // It says whether it has stopped at most entries, or at feedTrimBytes.
 func (x *stream) retain(since uint64, excess, old, most int64) (more bool) {
+	if excess <= 0 && x.first.ms >= since { // A scan would have the store sort the new entries.
+		return false
+	}
 	x.Stage.Trims()
 	var newest streamID
 	var value []byte

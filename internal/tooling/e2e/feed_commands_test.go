@@ -3,12 +3,14 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"shardkv/internal/adminapi"
+	"shardkv/internal/settings"
 	"shardkv/internal/tooling/harness"
 )
 
@@ -85,7 +87,29 @@ func TestFeedCreateSaysWhatIsDown(t *testing.T) {
 	wantFeed(t, a, 1, "there is no feed typo", "drop typo")
 	wantFeed(t, a, 1, "the change is stored, but group 2 has not confirmed it: see shardkv status, then repeat the command", "drop f")
 	must(t, b.Start())
+	must(t, harness.Await(time.Minute, b.Serving))
+	wantFeed(t, b, 0, "is dropped", "drop f")
 	wantFeed(t, a, 1, "there is no feed f", "drop f")
+
+	// The stream is a program's own, which create cannot see while all groups are down.
+	repliesTo(t, a, "XADD own 1-1 field value")
+	must(t, a.Kill())
+	must(t, b.Kill())
+	wantFeed(t, ctrler, 1, "has not confirmed it: see shardkv status, then repeat the command", "create own --match x")
+	must(t, c.Start(a, b))
+	must(t, harness.Await(time.Minute, func(context.Context) error {
+		if feeds := feedsAt(t, a); len(feeds) != 1 || !strings.Contains(feeds[0].Error, "no feed has written") {
+			return fmt.Errorf("%+v", feeds)
+		}
+		return nil
+	}))
+	wantPrinted(t, a, "[1 1]", "XLEN own", "DEL own")
+	wantFeed(t, a, 0, "records", "create own --match x")
+
+	err := a.Post(t.Context(), adminapi.PathFeedCreate, settings.FeedSpec{Key: "f", Match: []string{"x"}, KeepSeconds: 0.5}, new(settings.FeedSpec))
+	if err == nil || !strings.Contains(err.Error(), "keep_seconds must be") {
+		t.Errorf("the route answers %v", err)
+	}
 	must(t, ctrler.Kill())
 	wantFeed(t, a, 1, "the ctrler has no leader that answers, nothing was changed: see shardkv status", "create f --match x")
 }

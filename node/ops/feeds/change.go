@@ -16,12 +16,15 @@ import (
 
 const unconfirmed = "the change is stored, but group %d has not confirmed it: see shardkv status, then repeat the command"
 
+// fieldNames puts those of a request in the place of flags, which the command line checks itself.
+var fieldNames = strings.NewReplacer("--match", "match", "--db", "db", "--stream-db", "stream_db", "--events", "events", "--keep", "keep_seconds", "--size", "size")
+
 // Create adds a feed, or changes those of its limits that the spec states. It returns the feed's
 // settings once the start of every shard has reached the stream.
 func (s *Service) Create(ctx context.Context, spec settings.FeedSpec) (settings.FeedSpec, error) {
 	f, err := spec.Parse()
 	if err != nil {
-		return spec, api.Invalid("%v", err)
+		return spec, api.Invalid("%s", fieldNames.Replace(err.Error()))
 	}
 	after, err := s.store(ctx, func(before feed.List) (feed.List, error) {
 		old := before.Find(f.Key)
@@ -60,26 +63,27 @@ func (s *Service) admit(ctx context.Context, list feed.List, f feed.Feed) error 
 	return s.checkStream(ctx, f)
 }
 
-// checkStream accepts a missing key, an empty stream, and one that a feed has filled. A program's own entries would be trimmed.
+// checkStream accepts a missing key, an empty stream, and one that a feed has filled. It also accepts a key whose
+// group is down, since the first delivery checks the same.
 func (s *Service) checkStream(ctx context.Context, f feed.Feed) error {
+	ctx, cancel := context.WithTimeout(ctx, api.ChangeBudget)
+	defer cancel()
 	reply := s.read(ctx, f.StreamDB, "TYPE", string(f.Key))
 	found := string(reply.Data)
 	if found == kv.Stream.String() {
 		reply = s.read(ctx, f.StreamDB, "XRANGE", string(f.Key), "-", "+", "COUNT", "1")
 	}
 	switch {
+	case reply.Kind == kv.Error && reply.Err().Code.Retryable():
+		return nil
 	case reply.Kind == kv.Error:
 		return api.Unavailable("cannot read %s, nothing was changed (%s): see shardkv status", shown(f.Key), reply.Data)
 	case found == "none":
 		return nil
-	case found == kv.Stream.String() && (len(reply.Items) == 0 || isFeedEntry(reply.Items[0].Items[1].Items)):
+	case found == kv.Stream.String() && (len(reply.Items) == 0 || feed.IsEntry(reply.Items[0])):
 		return nil
 	}
 	return api.Refused("%s is a %s: delete it, or choose another key", shown(f.Key), found)
-}
-
-func isFeedEntry(fields []kv.Reply) bool {
-	return len(fields) == 4 && string(fields[0].Data) == "event" && slices.Contains([]string{"key", "reason"}, string(fields[2].Data))
 }
 
 func (s *Service) read(ctx context.Context, db uint8, words ...string) kv.Reply {
@@ -96,23 +100,34 @@ func (s *Service) read(ctx context.Context, db uint8, words ...string) kv.Reply 
 }
 
 // Drop removes a feed, and leaves its stream. It returns once no shard records for it.
+// Until then the list keeps its key, so that the call can be repeated at any node.
 func (s *Service) Drop(ctx context.Context, key string) error {
 	missing := api.NotFound("there is no feed %s: see shardkv feed list", shown([]byte(key)))
 	if s.cfg.Peers.Joined() && s.cfg.Version() < version.Feeds {
 		return missing
 	}
-	found := false
+	name := []byte(key)
 	after, err := s.store(ctx, func(before feed.List) (feed.List, error) {
-		found = found || before.Find([]byte(key)) != nil // An earlier attempt may have removed it.
-		if !found {
+		if before.Find(name) == nil && !slices.Contains(before.Dropping, key) {
 			return before, missing
 		}
-		return before.Without([]byte(key), time.Now().UnixMilli()), nil
+		next := before.Without(name, time.Now().UnixMilli())
+		next.Dropping = append(next.Dropping[max(0, len(next.Dropping)+1-feed.MaxFeeds):], key)
+		return next, nil
 	})
+	if err == nil {
+		err = s.await(ctx, after, Report.allShards)
+	}
 	if err != nil {
 		return err
 	}
-	return s.await(ctx, after, Report.allShards)
+	_, _ = s.store(ctx, func(before feed.List) (feed.List, error) { // If the key stays, one more drop succeeds.
+		if before.Find(name) != nil {
+			return before, missing
+		}
+		return before.Without(name, time.Now().UnixMilli()), nil
+	})
+	return nil
 }
 
 // Replace leaves the cluster with these feeds alone. It does not wait for their streams, which a standby cannot write.
