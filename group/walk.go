@@ -89,6 +89,12 @@ func (g *Group) WalkFor(ctx context.Context, witness consensus.Witness, w Walk) 
 	if code := view.Accepts(w.Shard); code != machine.OK {
 		return Page{Code: code, Ask: view.Ask(w.Shard)}, nil
 	}
+	if g.unconfirmed(view) { // The shard may close before its keys are read.
+		return Page{}, errUnconfirmed
+	}
+	if view.Unconfirmed(w.Shard) {
+		return Page{Code: machine.Unconfirmed}, nil
+	}
 	if records := recordsAhead(view.Transactions(), w.Shard, g.clock.Stamp(g.replica.Term())); records > 0 {
 		return Page{Code: machine.Locked, Num: records}, nil
 	}

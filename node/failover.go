@@ -6,10 +6,8 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
-	"time"
 
 	"shardkv/group"
-	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
 	"shardkv/node/local/reach"
 	"shardkv/node/messaging/pubsub"
@@ -48,18 +46,6 @@ func (n *Node) isStandby() bool { return n.started.Load() && n.backups.IsStandby
 // isClosed also counts a cluster that its leaders may be about to close, or have just closed.
 func (n *Node) isClosed() bool {
 	return n.isStandby() || n.started.Load() && slices.ContainsFunc(n.groupReplicas(), (*group.Group).HasStandby) && !n.isConfirmed()
-}
-
-// refusesWalks waits, as other commands do, until a node that has just started knows whether its cluster closes.
-func (n *Node) refusesWalks() bool {
-	ctx, cancel := context.WithTimeout(n.ctx, 5*time.Second)
-	defer cancel()
-	for n.isClosed() {
-		if n.isStandby() || !wake.Sleep(ctx, 50*time.Millisecond) {
-			return true
-		}
-	}
-	return false
 }
 
 // isConfirmed says whether the cluster has been up since it last opened with a standby, or got one. The nodes

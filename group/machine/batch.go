@@ -140,10 +140,11 @@ const (
 	Unsupported             // a command needs a cluster version that the group's log has not reached yet
 	Throttled               // the shard's writers have outrun its live move, a write barrier is raised, or a large step or a write to a reserved key must wait; since version 2
 	Locked                  // a transaction holds one of the keys, or a wide batch cannot run whole; final for this batch number; since version 2
+	Unconfirmed             // only of a walk: the shard waits for its confirmation; since version 9
 	codes
 )
 
-var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted", "unsupported", "throttled", "locked"}
+var codeNames = [...]string{"ok", "wrong-group", "moving", "fenced", "expired", "misrouted", "unsupported", "throttled", "locked", "unconfirmed"}
 
 // Known says whether this release has the code.
 func (c Code) Known() bool { return c < codes }

@@ -4,6 +4,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/standby"
+	"shardkv/internal/txn"
 	"shardkv/internal/version"
 )
 
@@ -16,10 +17,17 @@ const (
 	heldExpiry = 60 * 60 * 1000
 )
 
-var (
-	replyStandby   = kv.ErrorReply(kv.TextStandby)
-	replyStaleTerm = kv.ErrorReply(kv.TextStaleTerm)
-)
+var replyStaleTerm = kv.ErrorReply(kv.TextStaleTerm)
+
+// closedVerdict returns that of a closed shard with a standby.State.PointTime.
+func closedVerdict(point int64) txn.Verdict {
+	if point == standby.UnconfirmedTime {
+		return txn.Unconfirmed
+	}
+	return txn.Closed
+}
+
+func closedReply(point int64) kv.Reply { return kv.ErrorReply(closedVerdict(point).Err().Error()) }
 
 func (m *Machine) role(s shard.ID) *standby.State {
 	if t := m.tables[s]; t != nil {
@@ -93,7 +101,7 @@ func (m *Machine) refusal(s shard.ID, c *kv.Command) (_ kv.Reply, refused bool) 
 			return stored, true
 		}
 	}
-	return replyStandby, true
+	return closedReply(role.PointTime()), true
 }
 
 // holdsExpired says whether a closed shard keeps a collection or its fields after their time. The
@@ -122,6 +130,9 @@ func (v *View) refusesRead(r Reader, s shard.ID, key kv.Key) bool {
 
 // Closed says whether a shard refuses clients.
 func (v *View) Closed(s shard.ID) bool { return v.shards[s].closed }
+
+// Unconfirmed says whether a shard waits for its confirmation.
+func (v *View) Unconfirmed(s shard.ID) bool { return v.shards[s].point == standby.UnconfirmedTime }
 
 // WasClosed says whether a shard has ever been closed, so that its keys may come from another cluster.
 func (v *View) WasClosed(s shard.ID) bool { return v.shards[s].wasClosed }

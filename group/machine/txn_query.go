@@ -45,7 +45,7 @@ func (v *View) Query(r Reader, q *txn.Query, now int64) txn.Answer {
 			continue
 		}
 		if v.refusesRead(r, s, op.Key) {
-			return txn.Answer{Verdict: txn.Closed}
+			return txn.Answer{Verdict: closedVerdict(v.shards[s].point)}
 		}
 		at := v.txns.TimeFor(op.Key, q.Owner, v.clock)
 		if q.Kind == txn.Validate && op.Level == txn.Blind && !op.Watched && !op.Outdated(at) && !v.txns.Blocks(op.Key, true) {

@@ -83,8 +83,11 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 	if !step.Covers(step.Shard) || slices.ContainsFunc(step.Covered, elsewhere) {
 		return txn.Conflict
 	}
-	if m.closed(step.Shard) || slices.ContainsFunc(step.Covered, m.closed) {
-		return txn.Closed
+	if m.closed(step.Shard) {
+		return closedVerdict(m.role(step.Shard).PointTime())
+	}
+	if i := slices.IndexFunc(step.Covered, m.closed); i >= 0 {
+		return closedVerdict(m.role(step.Covered[i]).PointTime())
 	}
 	if !m.receiptsFit(step) {
 		return txn.Stuck // unlike a conflict, it would happen again
@@ -102,7 +105,7 @@ func (m *Machine) validate(tx Tx, step *txn.Step) txn.Verdict {
 			return txn.Conflict
 		}
 		if m.closed(s) {
-			return txn.Closed
+			return closedVerdict(m.role(s).PointTime())
 		}
 		var state txn.State
 		var expired bool

@@ -133,7 +133,7 @@ func (v *View) ReadCounted(r Reader, s shard.ID, c kv.Command, total *kv.Lookups
 		return OK, v.readRole(r, s)
 	}
 	if v.Closed(s) {
-		return OK, replyStandby
+		return OK, closedReply(v.shards[s].point)
 	}
 	if c.Splittable() && !within(c, s, v.config.Map()) {
 		return v.readAcross(r, c, total)

@@ -15,6 +15,9 @@ const (
 // TextStandby answers a client's command at a closed shard.
 const TextStandby = "READONLY this cluster is a standby, and serves no data: use the primary"
 
+// TextUnconfirmed takes its place at a primary that was down as a whole.
+const TextUnconfirmed = "READONLY this cluster was down, and serves no data until it knows that its standby was not promoted: see shardkv status"
+
 // TextStaleTerm refuses a command of a standby whose term is not that of its shard.
 const TextStaleTerm = "ERR another command has changed the standby meanwhile"
 

@@ -20,6 +20,7 @@ func (r Refusal) Error() string { return string(r) }
 // The refusals of a transaction that passes a limit.
 const (
 	ErrStandby      Refusal = kv.TextStandby
+	ErrUnconfirmed  Refusal = kv.TextUnconfirmed
 	ErrTooManyKeys  Refusal = "ERR transaction uses more than 131072 keys: split it"
 	ErrTooLarge     Refusal = "ERR transaction has more than 288 MiB of keys and writes: split it"
 	ErrKeysTooLong  Refusal = "ERR the keys of the transaction exceed 32 MiB, each counting 96 bytes extra: split it"
@@ -42,12 +43,13 @@ var (
 type Verdict uint8
 
 const (
-	OK       Verdict = iota // done; for Decide, the transaction has committed
-	Conflict                // something that was read has changed, or the transaction was aborted
-	Busy                    // a key is locked or reserved
-	Stuck                   // a key has been locked for StuckAfter
-	Behind                  // a long transaction has had a key for StuckAfter; since cluster version 3
-	Closed                  // a shard belongs to a standby; since cluster version 8
+	OK          Verdict = iota // done; for Decide, the transaction has committed
+	Conflict                   // something that was read has changed, or the transaction was aborted
+	Busy                       // a key is locked or reserved
+	Stuck                      // a key has been locked for StuckAfter
+	Behind                     // a long transaction has had a key for StuckAfter; since cluster version 3
+	Closed                     // a shard belongs to a standby; since cluster version 8
+	Unconfirmed                // a shard belongs to a primary that waits for its confirmation; since cluster version 9
 	verdicts
 )
 
@@ -59,5 +61,5 @@ func (v Verdict) Err() error {
 	if v >= verdicts {
 		return ErrInDoubt
 	}
-	return [verdicts]error{nil, ErrConflict, ErrBusy, ErrStuck, ErrBehind, ErrStandby}[v]
+	return [verdicts]error{nil, ErrConflict, ErrBusy, ErrStuck, ErrBehind, ErrStandby, ErrUnconfirmed}[v]
 }

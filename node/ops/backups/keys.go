@@ -73,7 +73,7 @@ func keysFailure(err error, overBudget budget.Refusal) (backup.KeysAnswer, error
 		return backup.KeysAnswer{}, api.InDoubt("%v", err)
 	case mayPass(kv.ErrorOf(err).Code) && err.Error() != string(overBudget):
 		return backup.KeysAnswer{}, api.Unavailable("%v", err)
-	case refused && !errors.Is(err, txn.ErrStandby):
+	case refused && !errors.Is(err, txn.ErrStandby) && !errors.Is(err, txn.ErrUnconfirmed):
 		return backup.KeysAnswer{TooLarge: err.Error()}, nil
 	}
 	return backup.KeysAnswer{}, api.Refused("%v", err)

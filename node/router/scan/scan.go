@@ -187,6 +187,9 @@ func (s *Scanner) ask(ctx context.Context, w group.Walk) (group.Page, error) {
 		return group.Page{}, errOverloaded
 	}
 	out := s.pages.Deliver(ctx, delivery.Request[group.Walk]{Body: w, Shard: w.Shard, Alone: true})[0]
+	if out.Answer.Code == machine.Unconfirmed {
+		return group.Page{}, txn.ErrUnconfirmed
+	}
 	if !out.Final || out.Answer.Code != machine.OK && out.Answer.Code != machine.Locked {
 		return group.Page{}, out.Why.Err()
 	}
@@ -207,5 +210,5 @@ func (p walkProtocol) Send(ctx context.Context, node string, gid shard.GID, walk
 func (p walkProtocol) Judge(r delivery.Request[group.Walk], from shard.GID, page group.Page) (delivery.Reason, bool) {
 	p.dispatcher.Learn(r.Shard, page.Code, from, page.Ask)
 	why := delivery.ReasonOf(page.Code, from, r.Shard)
-	return why, page.Code == machine.OK || page.Code == machine.Locked && page.Num > 0 || why.Cause == delivery.Misrouted
+	return why, page.Code == machine.OK || page.Code == machine.Unconfirmed || page.Code == machine.Locked && page.Num > 0 || why.Cause == delivery.Misrouted
 }
