@@ -72,7 +72,9 @@ func (f folder) lock(ctx context.Context, force bool) (lock, error) {
 	l.beat()
 	l.beating.Go(func() {
 		for wake.Sleep(ctx, leaseRenewal) {
-			l.beat()
+			if !hangs(ctx) {
+				l.beat()
+			}
 		}
 	})
 	return l, nil

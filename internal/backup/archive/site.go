@@ -10,8 +10,7 @@ import (
 	"shardkv/internal/version"
 )
 
-var errDeposed = errors.New("another cluster has taken over the destination, and this one may have writes that no point has: " +
-	"save them with `shardkv backup create` if you need them, then run `shardkv standby demote --discard`")
+var errDeposed = errors.New(standby.TextDeposed)
 
 // site is a cluster with the states that its shards had last.
 type site struct {

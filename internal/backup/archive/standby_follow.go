@@ -26,7 +26,7 @@ const (
 )
 
 var (
-	errPromoting = errors.New("a promotion is under way: if it was interrupted, run `shardkv standby promote` again, or give it up with `shardkv standby demote`")
+	errPromoting = errors.New(standby.TextPromoting)
 	// errRoleChanged ends the saving of points.
 	errRoleChanged = errors.New("the cluster's role has changed")
 )
@@ -35,6 +35,7 @@ var (
 // At a standby it applies them. While another follower does that, it waits to take over. It fails
 // only if it cannot open the destination at its start, or if that belongs to another cluster.
 func Follow(ctx context.Context, o Options, schedule Schedule, saved func(Point)) error {
+	ctx = context.WithValue(ctx, hangingKey{}, new(atomic.Int32))
 	f := siteFollower{o: o, id: rand.Text(), schedule: schedule, saved: saved, warner: warner{say: o.Warn}}
 	for ctx.Err() == nil {
 		s, err := o.readSiteToFollow(ctx)
@@ -194,11 +195,11 @@ func (w *standbyWatch) countStep(ok bool) {
 }
 
 // beat tells the cluster that this follower runs. If that fails for long, the cluster says that none does.
-// It also asks to be the one that applies points, unless it keeps failing or cannot reach the destination.
+// It also asks to be the one that applies points, unless it keeps failing, hangs or cannot reach the destination.
 func (w *standbyWatch) beat(ctx context.Context, news backup.Cut) {
 	looking, cancel := context.WithTimeout(ctx, tidyTimeout)
 	defer cancel()
-	failing := w.failures.Load() >= maxFailedSteps && news.Problem != ""
+	failing := w.failures.Load() >= maxFailedSteps && news.Problem != "" || hangs(ctx)
 	if name, _ := w.o.Storage.first(looking, ""); name != "" && w.named.Load() && !failing {
 		news.Follower = w.id
 	}

@@ -52,7 +52,8 @@ type folder string
 
 func (f folder) path(name string) string { return filepath.Join(string(f), name) }
 
-func (f folder) list(_ context.Context, dir string) (names []string, err error) {
+func (f folder) list(ctx context.Context, dir string) (names []string, err error) {
+	defer watchCall(ctx)()
 	entries, err := os.ReadDir(f.path(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -73,7 +74,8 @@ func (f folder) first(ctx context.Context, dir string) (string, error) {
 
 func (folder) overwrites() bool { return true }
 
-func (f folder) get(_ context.Context, name string, limit int64) ([]byte, error) {
+func (f folder) get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	defer watchCall(ctx)()
 	info, err := os.Stat(f.path(name))
 	if err != nil {
 		return nil, err
@@ -89,7 +91,8 @@ func (f folder) get(_ context.Context, name string, limit int64) ([]byte, error)
 	return readUpTo(file, info.Size(), limit)
 }
 
-func (f folder) put(_ context.Context, name string, data []byte) error {
+func (f folder) put(ctx context.Context, name string, data []byte) error {
+	defer watchCall(ctx)()
 	dir := filepath.Dir(name)
 	if dir != "." {
 		// A destination that was moved or unmounted under a follower must not be created anew.
@@ -127,7 +130,10 @@ func (f folder) keepOwner(file *os.File) {
 	}
 }
 
-func (f folder) remove(_ context.Context, name string) error { return os.Remove(f.path(name)) }
+func (f folder) remove(ctx context.Context, name string) error {
+	defer watchCall(ctx)()
+	return os.Remove(f.path(name))
+}
 
 func readUpTo(r io.Reader, expected, limit int64) ([]byte, error) {
 	b := bytes.NewBuffer(make([]byte, 0, max(0, min(expected, limit))+bytes.MinRead))
