@@ -35,11 +35,13 @@ type hosts struct {
 	links []*netns.Node
 }
 
-func startHosts(t *testing.T) hosts {
+func startHosts(t *testing.T) hosts { return startInNamespaces(t, newCluster(t)) }
+
+func startInNamespaces(t *testing.T, c *harness.Cluster) hosts {
 	network, err := netns.Open()
 	must(t, err)
-	t.Cleanup(func() { must(t, network.Close()) })
-	h := hosts{Cluster: newCluster(t), net: network}
+	t.Cleanup(func() { must(t, errors.Join(c.Close(), network.Close())) })
+	h := hosts{Cluster: c, net: network}
 	for _, n := range h.Nodes {
 		link, err := network.Add()
 		must(t, err)

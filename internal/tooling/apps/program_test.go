@@ -4,6 +4,7 @@ package apps
 
 import (
 	"bufio"
+	"cmp"
 	"io"
 	"os"
 	"os/exec"
@@ -25,6 +26,9 @@ type program struct {
 	err    error
 }
 
+// clientFilesVariable names a folder that takes the place of deploy/clients.
+const clientFilesVariable = "SHARDKV_CLIENT_FILES"
+
 // command prepares a program in a copy of testdata and deploy/clients, with the server's address in REDIS_URL.
 func command(t testing.TB, addr string, args []string) *exec.Cmd {
 	installed := os.Getenv("SHARDKV_APPS")
@@ -38,7 +42,7 @@ func command(t testing.TB, addr string, args []string) *exec.Cmd {
 	cmd := exec.Command(path, args[1:]...)
 	cmd.Dir = t.TempDir()
 	must(t, os.CopyFS(cmd.Dir, os.DirFS("testdata")))
-	must(t, os.CopyFS(cmd.Dir, os.DirFS("../../../deploy/clients")))
+	must(t, os.CopyFS(cmd.Dir, os.DirFS(cmp.Or(os.Getenv(clientFilesVariable), "../../../deploy/clients"))))
 	must(t, os.Symlink(filepath.Join(installed, "node_modules"), filepath.Join(cmd.Dir, "node_modules")))
 	cmd.Env = append(cmd.Environ(), "REDIS_URL=redis://"+addr)
 	// Celery forks, so the whole process group has to be killed.
