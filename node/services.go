@@ -109,6 +109,7 @@ func (n *Node) openBackups(context.Context) error {
 		Feeds:     n.feeds,
 		Confirm:   func() { n.confirmed.Store(true) },
 		Wrote:     n.countWrite,
+		Stored:    n.rebalance.StoredBytes,
 		SpareDisk: func() int64 { return n.disk.State().Free - n.disk.Threshold() },
 	})
 	return n.metrics.Registry.Register(n.backups)
@@ -159,7 +160,7 @@ func (c cluster) Status(ctx context.Context) api.Status {
 	asking.Wait()
 	s.LastBackup = lastBackup
 	s.Problems = append(s.Problems, problems...)
-	s.Standby = c.n.backups.Standby()
+	s.Standby = c.n.backups.Standby(ctx)
 	if s.Standby != nil && s.Standby.Unconfirmed {
 		s.Problems = append(s.Problems, s.Standby.Problem)
 	} else if s.Standby != nil && s.Standby.Problem != "" {

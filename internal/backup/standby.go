@@ -52,8 +52,9 @@ type RoleRequest struct {
 	Ticket Ticket `json:"ticket,omitzero"` // of a Site; only in a change that ConfirmsNodes
 	Renew  bool   `json:"renew,omitempty"` // asks only for a new one
 
-	// Incoming asks only whether so many bytes of records would fit once Empty is emptied.
-	Incoming int64 `json:"incoming,omitempty"`
+	// Incoming asks only whether so many bytes of records, whose files take Compressed, would fit once Empty is emptied.
+	Incoming   int64 `json:"incoming,omitempty"`
+	Compressed int64 `json:"compressed,omitempty"`
 }
 
 // ConfirmsNodes says whether the change leaves shards open that have a standby.

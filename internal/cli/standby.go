@@ -14,7 +14,7 @@ import (
 )
 
 func (c *command) standby() *ucli.Command {
-	promote := backupCommand("promote", "DEST", "apply the remaining restore points, take over DEST and open to clients", c.promote,
+	promote := backupCommand("promote", "DEST", "apply the remaining restore points, take over DEST and open to clients; also opens a waiting primary, unless it was replaced", c.promote,
 		&ucli.BoolFlag{Name: "force", Usage: "although the primary has saved no final point; its later writes are lost"},
 		&ucli.BoolFlag{Name: "as-is", Usage: "without DEST, if that is lost too"})
 	promote.Before = arity(0, 1)
@@ -28,7 +28,7 @@ func (c *command) standby() *ucli.Command {
 		},
 		promote,
 		backupCommand("check", "DEST", "compare every key of a standby with its restore point", c.checkStandby),
-		{Name: "open", Usage: "open a primary that waits for `backup follow` after it was down as a whole", Before: arity(0, 0), Action: c.openPrimary},
+		{Name: "open", Usage: "open a primary that waits for `backup follow` after it was down as a whole; unlike `promote DEST`, it does not check the standby", Before: arity(0, 0), Action: c.openPrimary},
 		{Name: "forget", Usage: "unregister this primary's standby, so that it never waits", Before: arity(0, 0), Action: c.forgetStandby},
 	}}
 }

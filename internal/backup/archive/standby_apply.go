@@ -89,6 +89,7 @@ func (a *applier) checkRoom(ctx context.Context, empty backup.Replaced) error {
 	req := backup.RoleRequest{Empty: empty}
 	for _, m := range a.points.chain {
 		req.Incoming += m.Bytes
+		req.Compressed += m.StoredBytes
 	}
 	if req.Incoming == 0 || !a.Shards.Whole() {
 		return nil

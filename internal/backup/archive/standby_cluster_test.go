@@ -51,7 +51,7 @@ type simCluster struct {
 	// ahead is by how much its clock is wrong in the times of points. Keys expire by the right one, so that they can be compared.
 	ahead time.Duration
 
-	stallsOpening  bool // the next request that opens it is kept in stalledOpening
+	stallsOpening  bool // requests that open it stall; stalledOpening is the last
 	stalledOpening backup.RoleRequest
 }
 
@@ -298,7 +298,6 @@ type shardCommand struct {
 
 func (c *simCluster) changeRoles(req backup.RoleRequest) error {
 	if req.ConfirmsNodes() && c.stallsOpening {
-		c.stallsOpening = false
 		c.stalledOpening = req
 		return Transient{Err: errOutage, InDoubt: true}
 	}

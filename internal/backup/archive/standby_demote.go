@@ -21,12 +21,17 @@ var errUnconfirmed = errors.New("the whole cluster was down, and its standby may
 // Demote closes a cluster, and returns once it is a standby. It needs no Storage. The time is that
 // of the standby's point, or zero if it has none.
 func Demote(ctx context.Context, o Options, discard bool) (point time.Time, err error) {
-	done := sayIfSlow(o.note, "waiting for `backup follow` to save the final point; to open the cluster again, interrupt this and run `shardkv standby promote DEST`, with --force if `backup follow` still holds DEST")
-	defer done()
+	warned, done := false, func() {}
+	defer func() { done() }()
 	for finished := false; !finished; {
 		err := o.withSite(ctx, func(s *site) error {
+			before := s.Shards.Term()
 			if err := s.demote(ctx, discard); err != nil {
 				return err
+			}
+			if s.Shards.Role() == standby.Demoted && s.Shards.Term() == before && !warned {
+				warned = true
+				done = sayIfSlow(o.note, "waiting for `backup follow` to save the final point; to open the cluster again, interrupt this and run `shardkv standby promote DEST`, with --force if `backup follow` still holds DEST")
 			}
 			finished = s.Shards.Role() == standby.Standby
 			point = pointTime(s.Shards.Oldest())

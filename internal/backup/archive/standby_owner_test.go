@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -10,6 +11,7 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/shard"
+	"shardkv/internal/tooling/testsize"
 )
 
 // readHooked calls before ahead of each read or listing, and fails it with its error.
@@ -293,6 +295,78 @@ func TestFollowerThatKeepsFailingGivesWay(t *testing.T) {
 					s.t.Error("all followers fail, and the standby does not say why")
 				}
 			})
+		}
+	})
+}
+
+// hangingFolder calls hang within each write and read, since time stands still in a test while a system call lasts.
+type hangingFolder struct {
+	folder
+	hang func(call string)
+}
+
+func (f hangingFolder) put(ctx context.Context, name string, data []byte) error {
+	defer watchCall(ctx)()
+	f.hang("write " + name)
+	return f.folder.put(ctx, name, data)
+}
+
+func (f hangingFolder) get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	defer watchCall(ctx)()
+	f.hang("read " + name)
+	return f.folder.get(ctx, name, limit)
+}
+
+// The first follower of a site hangs in one call of a folder, and all its other calls work.
+func TestFollowerThatHangsGivesWay(t *testing.T) {
+	for _, call := range []string{"write " + dataDir, "write " + pointsDir, "write " + manifestName, "read " + dataDir} {
+		dir := folder(t.TempDir())
+		withTwoSites(t, func(s *twoSites) {
+			s.east.Storage = dir
+			s.west.Storage = dir
+			var armed atomic.Bool
+			resume := make(chan struct{})
+			hanging := hangingFolder{dir, func(made string) {
+				if strings.HasPrefix(made, call) && armed.CompareAndSwap(true, false) {
+					<-resume
+				}
+			}}
+			east, west := s.east, s.west
+			east.Storage = hanging
+			west.Storage = hanging
+			for _, o := range []Options{east, west, s.east, s.west} {
+				defer s.startFollow(o)()
+			}
+			wantCurrent := func() {
+				s.incr()
+				wake.Sleep(s.ctx, 45*time.Second)
+				s.locked(func() {
+					if own := s.standby.states().Oldest(); armed.Load() || own.Time < logTime()-10_000 {
+						s.t.Errorf("with a hang in %s, the standby stays at %+v", call, own)
+					}
+				})
+			}
+			armed.Store(true)
+			wantCurrent()
+			close(resume)
+			wantCurrent()
+			s.wantVerified(s.east)
+		})
+	}
+}
+
+func TestSlowDemotionOfAnEmptyClusterNamesNoFollower(t *testing.T) {
+	simulate(t, nil, func(r *rig) {
+		w := &standbyWorld{t: r.t, Rand: rand.New(rand.NewPCG(0, 3)), mem: r.mem, reached: testsize.Reached{}}
+		w.begin()
+		defer w.stop()
+		r.Post = func(ctx context.Context, path string, in, out any) error {
+			wake.Sleep(ctx, slowDestination)
+			return w.standby.post(ctx, path, in, out)
+		}
+		_, err := Demote(w.ctx, r.Options, false)
+		if err != nil || r.notes != "" {
+			r.t.Errorf("got %v, and the notes %q", err, r.notes)
 		}
 	})
 }

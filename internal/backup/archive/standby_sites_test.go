@@ -188,12 +188,14 @@ func (w *standbyWorld) loseAPrimaryThatIsConfirmed() {
 	w.locked(func() {
 		old.down = 0
 		old.stallsOpening = true
+		old.stalledOpening.Next = nil
 	})
 	w.hold(nil)
-	w.await("STUCK", "a confirmation", func() bool { return !old.stallsOpening })
+	w.await("STUCK", "a confirmation", func() bool { return old.stalledOpening.Next != nil })
 	w.hold(old)
 	w.promoteByForce()
 	w.locked(func() {
+		old.stallsOpening = false
 		_ = old.changeRoles(old.stalledOpening)
 		if old.states().AnyOpen() {
 			w.fail("CONFIRMED", "%s has opened after it was replaced: %+v", old.id, old.states())

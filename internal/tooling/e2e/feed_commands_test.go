@@ -97,6 +97,7 @@ func TestFeedCreateSaysWhatIsDown(t *testing.T) {
 	must(t, b.Kill())
 	wantFeed(t, ctrler, 1, "has not confirmed it: see shardkv status, then repeat the command", "create own --match x")
 	must(t, c.Start(a, b))
+	must(t, harness.Await(time.Minute, a.Serving))
 	must(t, harness.Await(time.Minute, func(context.Context) error {
 		if feeds := feedsAt(t, a); len(feeds) != 1 || !strings.Contains(feeds[0].Error, "no feed has written") {
 			return fmt.Errorf("%+v", feeds)

@@ -5,12 +5,16 @@ package e2e
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"shardkv/internal/backup"
+	"shardkv/internal/kv"
+	"shardkv/internal/standby"
 	"shardkv/internal/tooling/harness"
 )
 
@@ -42,13 +46,26 @@ func TestOnlyNodesWithReplicasKeepAPrimaryOpen(t *testing.T) {
 	must(t, b.Kill())
 	wantStandby(t, west, 0, "are lost", "promote", dir, "--force")
 	must(t, cluster.Start(a, b))
-	awaitStandbyProblem(t, a, "shardkv standby open")
+	for _, line := range []string{"DBSIZE", "SCAN 0", "KEYS *", "RANDOMKEY", "GET a", "SET a 1", "MSET a 1 b 2 c 3", "EVAL return(redis.call('incr',KEYS[1])) 1 a"} {
+		must(t, harness.Await(time.Minute, func(context.Context) error {
+			conn := &harness.Client{Addr: gateway.Client}
+			defer conn.Close()
+			_, _, err := conn.Do(strings.Fields(line)...)
+			if err == nil || err.Error() == kv.TextStandby {
+				t.Fatalf("%s: %v", line, err)
+			}
+			if err.Error() != kv.TextUnconfirmed {
+				return err
+			}
+			return nil
+		}))
+	}
+	awaitStandbyProblem(t, a, "shardkv standby promote DEST")
 	awaitSite(t, a, func(s backup.Site) bool { return !s.Shards.AnyOpen() })
-	awaitStandbyProblem(t, gateway, "shardkv standby open") // It refuses walks once it has the reports.
 	wantClosedToClients(t, gateway)
 }
 
-func TestConfirmationFromBeforeARestartIsRefused(t *testing.T) {
+func TestLateConfirmationIsRefused(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	east, west := emptyNode(t, 8, 1), emptyNode(t, 8, 1)
@@ -64,6 +81,14 @@ func TestConfirmationFromBeforeARestartIsRefused(t *testing.T) {
 		}
 		return s.Shards.Unconfirmed()
 	})
+	awaitSite(t, east, func(s backup.Site) bool { return late.Ticket.Left(s.Ticket) <= 0 })
+	if err := east.Post(t.Context(), backup.PathRole, late, new(backup.Site)); err == nil || !strings.Contains(err.Error(), "is late") {
+		t.Errorf("the late request got %v", err)
+	}
+	awaitSite(t, east, func(s backup.Site) bool {
+		late.Ticket = s.Ticket
+		return true
+	})
 
 	must(t, east.Kill())
 	must(t, east.Start())
@@ -73,4 +98,45 @@ func TestConfirmationFromBeforeARestartIsRefused(t *testing.T) {
 		t.Errorf("the late request got %v", err)
 	}
 	wantClosedToClients(t, east)
+}
+
+// The follower is stopped, but not yet overdue.
+func TestStatusShowsAnInterruptedDemotion(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	east, west := emptyNode(t, 8, 1), emptyNode(t, 8, 1)
+	follower, _ := followBoth(t, east, west, filepath.Join(t.TempDir(), "points"))
+	must(t, follower.Signal(syscall.SIGSTOP))
+	awaitSite(t, east, func(s backup.Site) bool {
+		demotion := backup.RoleRequest{Cluster: s.Cluster, Next: s.Shards.Demote(standby.Point{})}
+		for _, state := range s.Shards {
+			demotion.Terms = append(demotion.Terms, state.Term)
+		}
+		return east.Post(t.Context(), backup.PathRole, demotion, new(backup.Site)) == nil
+	})
+	s, err := east.Status(t.Context())
+	if err != nil || !strings.Contains(strings.Join(s.Problems, "\n"), "a demotion is under way") {
+		t.Errorf("the problems are %q, %v", s.Problems, err)
+	}
+	must(t, follower.Signal(syscall.SIGCONT))
+	wantStandby(t, east, 0, "is a standby at", "demote")
+	s, err = east.Status(t.Context())
+	if err != nil || strings.Contains(strings.Join(s.Problems, "\n"), "demotion") {
+		t.Errorf("the problems are %q, %v", s.Problems, err)
+	}
+}
+
+// A pipe takes the place of the catalog's temporary file, and blocks the follower that opens it.
+func TestFollowerThatHangsInAWriteIsReplaced(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	east, west := emptyNode(t, 8, 1), emptyNode(t, 8, 1)
+	dir := filepath.Join(t.TempDir(), "points")
+	followBoth(t, east, west, dir)
+	pipe := filepath.Join(dir, "manifest.json.tmp")
+	must(t, harness.Await(time.Minute, func(context.Context) error { return syscall.Mkfifo(pipe, 0o600) }))
+	awaitSite(t, east, func(s backup.Site) bool { return !s.Followed })
+	must(t, os.Remove(pipe))
+	runFollower(t, east.HTTP, dir, "1h")
+	awaitCopied(t, east, west)
 }

@@ -69,6 +69,8 @@ type Config struct {
 	Confirm   func()        // is called before shards that have a standby open, or get one
 	SpareDisk func() int64  // the bytes that may be used before the disk is short
 
+	Stored func(context.Context, shard.GID) (int64, error) // the bytes of a group on disk
+
 	HistoryFile string
 	Log         *slog.Logger
 }

@@ -25,7 +25,7 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 		err = api.Unavailable("this node has not joined its cluster yet")
 	case req.Renew:
 	case req.Incoming > 0:
-		site.NoRoom = whyNoRoom(s.cfg.Peers.Table(), req.Incoming, req.Empty)
+		site.NoRoom = whyNoRoom(ctx, s.cfg.Peers.Table(), req, s.cfg.Stored)
 	case req.Partial:
 		site.Only, site.Shards, err = s.readAnsweringRoles(ctx)
 	default:
@@ -105,6 +105,7 @@ func (s *Service) changeRoles(ctx context.Context, req backup.RoleRequest) error
 	if len(req.Next) != len(shards) || len(req.Terms) != len(shards) {
 		return api.Invalid("want a term and a state for each of %d shards", len(shards))
 	}
+	ctx = context.WithoutCancel(ctx) // A sender that is interrupted must not leave the change half made and unannounced.
 	if req.ConfirmsNodes() {
 		left := req.Ticket.Left(s.ticket())
 		if left <= 0 {

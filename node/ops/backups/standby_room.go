@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,22 +11,31 @@ import (
 	"shardkv/node/peers/topology"
 )
 
-// whyNoRoom names a disk that cannot take its share of some points, or returns "". It goes by the
-// nodes' reports. The shards that the points empty count as freed, unless the disk is short already.
-func whyNoRoom(table *topology.Table, incoming int64, empty backup.Replaced) string {
+// unflushedBytes is about how much of a group may be in memory and in no table yet.
+const unflushedBytes = 64 << 20
+
+// whyNoRoom names a disk that cannot take its share of some points, or returns "". It expects a group to compress them as
+// it has its present keys, but no better than their files. The shards that they empty count as freed, unless the disk is short already.
+func whyNoRoom(ctx context.Context, table *topology.Table, req backup.RoleRequest, onDisk func(context.Context, shard.GID) (int64, error)) string {
 	owned, emptied := map[shard.GID]int64{}, map[shard.GID]int64{}
 	for id, gid := range table.Config.Owners {
 		owned[gid]++
-		if empty[shard.ID(id)] == backup.AllDatabases {
+		if req.Empty[shard.ID(id)] == backup.AllDatabases {
 			emptied[gid]++
 		}
 	}
 	growth := map[string]int64{} // by node id
 	for gid, shards := range owned {
-		var stored int64 // Only the leader reports it.
+		var rows int64 // Only the leader reports their bytes.
 		for _, replica := range table.Holders[gid] {
-			stored = max(stored, replica.Bytes)
+			rows = max(rows, replica.Bytes)
 		}
+		stored, err := onDisk(ctx, gid)
+		if err != nil {
+			stored = rows
+		}
+		ratio := min(1, float64(max(stored, unflushedBytes))/float64(max(rows, 1)))
+		incoming := max(req.Compressed, int64(ratio*float64(req.Incoming)))
 		for _, replica := range table.Holders[gid] {
 			growth[replica.Node] += incoming/int64(len(table.Config.Owners))*shards - stored/shards*emptied[gid]
 		}

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -23,6 +24,12 @@ func (s *Service) IsStandby() bool {
 	return closed
 }
 
+// RefusesWalks is IsStandby, except at a primary that waits for its confirmation, whose leaders refuse them.
+func (s *Service) RefusesWalks() bool {
+	closed, point := s.standbyPoint()
+	return closed && point != standby.UnconfirmedTime
+}
+
 // standbyPoint also returns the time of the point that all shards have whole, or 0.
 func (s *Service) standbyPoint() (closed bool, point int64) {
 	for _, replicas := range s.cfg.Peers.Table().Holders {
@@ -42,14 +49,27 @@ func (s *Service) standbyPoint() (closed bool, point int64) {
 }
 
 // Standby returns nil unless the cluster is one. It follows Report, which asks the other nodes what they have heard.
-func (s *Service) Standby() *standby.Status {
+func (s *Service) Standby(ctx context.Context) *standby.Status {
+	status := s.heardStatus()
+	if status != nil && !status.Unconfirmed {
+		ctx, cancel := context.WithTimeout(ctx, markerTimeout)
+		defer cancel()
+		states, _ := s.readRoles(ctx, s.allShards()) // A group that is down is a problem already.
+		status.Problem = cmp.Or(states.Unfinished(), status.Problem)
+	}
+	return status
+}
+
+// heardStatus goes by the nodes' reports, and by the last word of `backup follow`.
+func (s *Service) heardStatus() *standby.Status {
 	closed, point := s.standbyPoint()
 	if !closed {
 		return nil
 	}
 	if point == standby.UnconfirmedTime {
 		return &standby.Status{Unconfirmed: true, Problem: "the whole cluster was down, and its standby may have been promoted, so it stays closed: " +
-			"start `shardkv backup follow` or read its log, or if you know that the standby was not promoted, run `shardkv standby open`"}
+			"start `shardkv backup follow` or read its log, or run `shardkv standby promote DEST`, which checks that; " +
+			"if DEST is down and you know that the standby was not promoted, run `shardkv standby open`"}
 	}
 	heard, now := s.known().Points, s.cfg.Wall()
 	status := &standby.Status{Problem: heard.Problem, Progress: heard.Progress}

@@ -60,6 +60,6 @@ func (s *Service) replaceUsers(ctx context.Context, by *acl.User, saved []backup
 
 // UsersMayBeOld says whether the cluster is a standby that may not have heard of the deletion of a stored user.
 func (s *Service) UsersMayBeOld() bool {
-	status := s.Standby()
+	status := s.heardStatus()
 	return status != nil && status.Problem != ""
 }

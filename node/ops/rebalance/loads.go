@@ -95,6 +95,13 @@ func (s *Service) measure(ctx context.Context, last loads) loads {
 	return loads{shards, stored, sized, t.Config.Owners, time.Now()}
 }
 
+// StoredBytes returns what a group takes on its leader's disk.
+func (s *Service) StoredBytes(ctx context.Context, gid shard.GID) (int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+	defer cancel()
+	return askLeader(ctx, s, gid, storedCall, gid)
+}
+
 func (s *Service) serveStored(_ context.Context, _ string, gid shard.GID) (int64, error) {
 	g := s.cfg.Replicas.Group(gid)
 	if g == nil {
