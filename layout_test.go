@@ -29,7 +29,7 @@ var libraries = map[string][]string{
 	"github.com/dgraph-io/badger/v4":        {"store/lsm", "store/sstable", "internal/tooling/storetest"},
 	"github.com/dgraph-io/ristretto/v2":     {"store/sstable"},
 	"github.com/google/flatbuffers":         {"store/sstable"},
-	"github.com/google/btree":               {"group/machine", "internal/kv", "internal/txn", "store/memtable"},
+	"github.com/google/btree":               {"internal/kv", "internal/txn", "store/memtable"},
 	"github.com/hashicorp/memberlist":       {"membership"},
 	"github.com/BurntSushi/toml":            {"node/config"},
 	"github.com/urfave/cli/v3":              {"internal/cli"},

@@ -5,8 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/google/btree"
-
 	"shardkv/internal/feed"
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -15,12 +13,17 @@ import (
 // deliveryWeight ends a delivery. It is about 2,000 entries with short keys.
 const deliveryWeight = 256 << 10
 
+// spareChanges keeps a short FeedView.changes from being compacted all the time.
+const spareChanges = 256
+
 // FeedView is what the served shards have of the feeds. Views share it until that changes.
 type FeedView struct {
 	newest    feed.List
 	num       uint64 // the lowest of their lists
 	unsettled bool
-	pending   *btree.BTreeG[pendingOutbox] // those that have blocks or are stopped, by feed and shard
+	// changes has the outboxes that are pending, and what has become of them since; see latest.
+	// It is only appended to, so views share its start.
+	changes []pendingOutbox
 }
 
 type pendingOutbox struct {
@@ -28,11 +31,9 @@ type pendingOutbox struct {
 	shard shard.ID
 }
 
-func newPending() *btree.BTreeG[pendingOutbox] {
-	return btree.NewG(8, func(a, b pendingOutbox) bool { return a.ID < b.ID || a.ID == b.ID && a.shard < b.shard })
-}
+func isPending(o feed.Outbox) bool { return o.Bytes() > 0 || o.State == feed.Stopped }
 
-var noFeeds = FeedView{pending: newPending()}
+var noFeeds FeedView
 
 // publishFeeds walks all outboxes only after feedsChanged.
 func (m *Machine) publishFeeds() *FeedView {
@@ -40,7 +41,7 @@ func (m *Machine) publishFeeds() *FeedView {
 		return &noFeeds
 	}
 	if m.feeds.draft == nil {
-		v := &FeedView{num: math.MaxUint64, pending: newPending()}
+		v := &FeedView{num: math.MaxUint64}
 		m.feeds.draft = v
 		for _, sf := range m.servedFeeds {
 			v.num = min(v.num, sf.list.Num)
@@ -48,13 +49,14 @@ func (m *Machine) publishFeeds() *FeedView {
 				v.newest = sf.list
 			}
 			for _, o := range sf.outboxes {
-				m.republish(o)
+				if isPending(o.Outbox) {
+					m.republish(o)
+				}
 			}
 		}
 	}
 	if m.feeds.view == nil {
 		m.feeds.view = new(*m.feeds.draft)
-		m.feeds.view.pending = m.feeds.draft.pending.Clone()
 	}
 	return m.feeds.view
 }
@@ -63,23 +65,39 @@ func (m *Machine) publishFeeds() *FeedView {
 func (m *Machine) republish(o *outbox) {
 	m.feeds.view = nil
 	m.view = nil
-	switch v := m.feeds.draft; {
-	case v == nil || !m.state.Shards[o.shard].Status.Serves():
-	case o.Bytes() > 0 || o.State == feed.Stopped:
-		v.pending.ReplaceOrInsert(pendingOutbox{o.Outbox, o.shard})
-		v.unsettled = v.unsettled || m.unsettled(o)
-	default:
-		v.pending.Delete(pendingOutbox{o.Outbox, o.shard})
+	v := m.feeds.draft
+	if v == nil || !m.state.Shards[o.shard].Status.Serves() {
+		return
 	}
+	if len(v.changes) == cap(v.changes) {
+		pending := latest(v.changes)
+		v.changes = slices.Grow(pending, len(pending)+spareChanges)
+	}
+	v.changes = append(v.changes, pendingOutbox{o.Outbox, o.shard})
+	v.unsettled = v.unsettled || m.unsettled(o)
+}
+
+// latest returns the last change of each outbox, if that leaves it pending.
+func latest(changes []pendingOutbox) (pending []pendingOutbox) {
+	seen := make(map[[2]uint64]bool, len(changes))
+	for _, o := range slices.Backward(changes) {
+		key := [2]uint64{o.ID, uint64(o.shard)}
+		if !seen[key] && isPending(o.Outbox) {
+			pending = append(pending, o)
+		}
+		seen[key] = true
+	}
+	return pending
 }
 
 // pendingOf returns the pending outboxes of a feed.
 func (v *FeedView) pendingOf(id uint64) (list []pendingOutbox) {
-	v.pending.AscendRange(pendingOutbox{Outbox: feed.Outbox{ID: id}}, pendingOutbox{Outbox: feed.Outbox{ID: id + 1}}, func(o pendingOutbox) bool {
-		list = append(list, o)
-		return true
-	})
-	return list
+	for _, o := range v.changes {
+		if o.ID == id {
+			list = append(list, o)
+		}
+	}
+	return latest(list)
 }
 
 // Feeds returns the same value as long as nothing about the feeds has changed.
