@@ -3,7 +3,6 @@ package backup
 import (
 	"slices"
 	"strconv"
-	"time"
 
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
@@ -21,18 +20,18 @@ const (
 // FollowerLife is for how many ms after its last heartbeat a follower stays the one that applies points.
 const FollowerLife = 8000
 
-// TicketLife is how long a Ticket is valid.
-const TicketLife = 5 * time.Second
+// TicketLife is for how many ms a Ticket is valid.
+const TicketLife = 5000
 
 // Ticket says which node has answered a request, and when. A change that opens a primary must bring one that is
 // still valid, since the standby may be promoted while that change stalls.
 type Ticket struct {
-	Process string        `json:"process"` // changes when the node restarts
-	Uptime  time.Duration `json:"uptime"`
+	Process string `json:"process"` // changes when the node restarts
+	Uptime  int64  `json:"uptime"`  // ms
 }
 
-// Left returns for how long the ticket is still valid at the node that has just issued another.
-func (t Ticket) Left(now Ticket) time.Duration {
+// Left returns for how many ms the ticket is still valid at the node that has just issued another.
+func (t Ticket) Left(now Ticket) int64 {
 	if t.Process != now.Process {
 		return 0
 	}

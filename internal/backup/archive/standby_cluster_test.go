@@ -253,7 +253,7 @@ func (c *simCluster) follower() string {
 }
 
 func (c *simCluster) ticket() backup.Ticket {
-	return backup.Ticket{Process: fmt.Sprint(c.boots), Uptime: time.Duration(time.Now().UnixNano())}
+	return backup.Ticket{Process: fmt.Sprint(c.boots), Uptime: logTime()}
 }
 
 func (c *simCluster) role(req backup.RoleRequest, site *backup.Site) error {

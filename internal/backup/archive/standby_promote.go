@@ -124,7 +124,7 @@ func (p *promoter) promote(ctx context.Context) error {
 		return err
 	}
 	// A confirmation of the old primary may be on its way, with a ticket from before the new term.
-	if p.WritesLost && p.dest.hasTerms() && !wake.Sleep(ctx, backup.TicketLife-time.Since(p.owned)) {
+	if p.WritesLost && p.dest.hasTerms() && !wake.Sleep(ctx, backup.TicketLife*time.Millisecond-time.Since(p.owned)) {
 		return ctx.Err()
 	}
 	open := p.Shards.Open()

@@ -45,7 +45,7 @@ func (s *Service) Role(ctx context.Context, req backup.RoleRequest) (site backup
 }
 
 func (s *Service) ticket() backup.Ticket {
-	return backup.Ticket{Process: s.process, Uptime: time.Since(s.started)}
+	return backup.Ticket{Process: s.process, Uptime: time.Since(s.started).Milliseconds()}
 }
 
 // readAnsweringRoles asks each group by itself, and fails only if none answers.
@@ -112,7 +112,7 @@ func (s *Service) changeRoles(ctx context.Context, req backup.RoleRequest) error
 			return api.Unavailable("the request is late, or its states were read at another node or before this one restarted: try again")
 		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, left)
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(left)*time.Millisecond)
 		defer cancel()
 		s.announce(ctx, history{Confirmed: true}) // or their leaders would close them again
 	}
