@@ -15,6 +15,7 @@ import (
 	"shardkv/internal/feed"
 	"shardkv/internal/kv"
 	"shardkv/internal/tooling/testsize"
+	"shardkv/internal/txn"
 	"shardkv/node/router"
 )
 
@@ -50,7 +51,11 @@ func (c *feedCluster) figures(n *Node, key string) feed.Figures {
 	return figures[slices.IndexFunc(figures, func(f feed.Figures) bool { return f.ID == c.list.Find([]byte(key)).ID })]
 }
 
+// drain first waits for the intents of acknowledged transactions, whose events are recorded when they are applied.
 func (c *feedCluster) drain(key string) {
+	await(c.t, "applied intents", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return slices.ContainsFunc(n.ledRecords(), (*txn.Record).IsIntent) })
+	})
 	await(c.t, "empty outboxes", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *Node) bool { return c.figures(n, key).Backlog > 0 })
 	})

@@ -80,9 +80,23 @@ func TestAFeedTrimsLongKeysInSteps(t *testing.T) {
 
 func TestAStartIsAboveLostEntriesOfTheSameTime(t *testing.T) {
 	s := newFedStream(feed.MaxSize)
-	s.say("XADD s 5000-3 f v")
+	s.say("XADD s 5000-3 event set key k")
 	s.add(feed.Start)
 	if got := s.say("XRANGE s (5000-999999 +"); len(got.Items) != 1 {
 		t.Errorf("a reader that was ahead gets %d entries", len(got.Items))
+	}
+}
+
+func TestAFeedLeavesAProgramsStreamAlone(t *testing.T) {
+	s := newFedStream(feed.MinSize)
+	s.feed.Keep = 1
+	s.say("XADD s 1-1 field value")
+	for _, entries := range [][]feed.Entry{nil, {feed.Start}} {
+		if reply := s.exec(stream.FeedCommand(&s.feed, nil, entries)); reply.Kind != kv.Error {
+			t.Errorf("%d entries get %v", len(entries), reply)
+		}
+	}
+	if got := s.say("XRANGE s - +").Items; len(got) != 1 || feed.IsEntry(got[0]) {
+		t.Errorf("the stream is %v", got)
 	}
 }
