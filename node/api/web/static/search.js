@@ -10,7 +10,7 @@ import { showValue } from "./value.js";
 /** A search that has found nothing goes on by itself for so many steps, of about a second each. */
 const AUTOMATIC_STEPS = 10;
 
-/** @type {{pattern: string, db: number, keys: KeyName[], searched: number, next?: string}} */
+/** @type {{pattern: string, db: number, keys: KeyName[], searched: number, next?: string, listed?: string}} */
 let search = { pattern: "*", db: 0, keys: [], searched: 0 };
 
 export function initSearch() {
@@ -39,6 +39,7 @@ async function begin(pattern, db) {
   const isName = await get(`v1/inspect?db=${db}&key=${queryValue(pattern)}`).then(Boolean, () => false);
   if (search !== begun) return;
   if (isName) {
+    search.listed = pattern;
     search.keys.push({ key: pattern });
     showValue({ key: pattern }, db);
   }
@@ -49,7 +50,7 @@ async function begin(pattern, db) {
 function step(stepsLeft) {
   const path = `v1/keys?db=${search.db}&pattern=${queryValue(search.pattern)}&cursor=${search.next ?? 0}`;
   load("found", path, (/** @type {Found} */ found) => {
-    search.keys.push(...found.keys.filter(({ key, key_base64 }) => key_base64 || key !== search.pattern));
+    search.keys.push(...found.keys.filter(({ key, key_base64 }) => key_base64 || key !== search.listed));
     search.searched += found.searched;
     search.next = found.next;
     const goesOn = found.keys.length === 0 && found.next !== undefined && stepsLeft > 1;
