@@ -171,6 +171,7 @@ func (a *Attempt) steps(id ID, keys []*key, receipts shard.GID) (prepares []Step
 	}
 	commit = Step{Kind: Commit, ID: id, Shard: steps[home].Shard, Home: steps[home].Shard, Stamp: steps[home].Stamp, Owner: a.owner}
 	commit.Receipts = a.receipts
+	commit.NoRetry = a.plan.NoRetry
 	byGroup := map[shard.GID]int{} // indexes of prepares
 	for i, s := range steps {
 		if i == home || gids[i] == gids[home] && !a.plan.commitsByShard() {

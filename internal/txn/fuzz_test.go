@@ -36,7 +36,7 @@ func fuzzCodec[T any](f *testing.F, seed T, encode func(*T, []byte) []byte, read
 }
 
 func FuzzStep(f *testing.F) {
-	fuzzCodec(f, Step{Commit, ID{shard.Lane{Origin: 1, Num: 2}, 3}, 4, nil, 5, Owner{6, 7}, true, 8, []shard.ID{9}, someOps, 0, Unlinked, []Receipt{{ID{shard.Lane{Origin: 1, Num: 3}, 4}, 5, 6, []byte("reply")}}, nil, kv.DBSet{}}, (*Step).Append, ReadStep)
+	fuzzCodec(f, Step{Commit, ID{shard.Lane{Origin: 1, Num: 2}, 3}, 4, nil, 5, Owner{6, 7}, true, 8, []shard.ID{9}, someOps, 0, Unlinked, []Receipt{{ID{shard.Lane{Origin: 1, Num: 3}, 4}, 5, 6, []byte("reply")}}, nil, false, kv.DBSet{}}, (*Step).Append, ReadStep)
 }
 
 func FuzzWideStep(f *testing.F) {

@@ -11,6 +11,7 @@ import (
 type Plan struct {
 	ReadOnly  bool // no write is expected
 	NoTouch   bool // see Query
+	NoRetry   bool // the Commit fails at a shard that is moving or throttled, rather than wait for it
 	Lease     int  // if set, queue for the keys and reserve them for so many ms
 	Conflicts int  // failed validations so far
 	Faults    int  // attempts that found a shard unavailable

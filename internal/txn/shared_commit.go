@@ -80,8 +80,8 @@ func (s *SharedCommit) address() {
 
 // NoRetry makes the attempt fail at a shard that is moving or throttled, rather than wait for it.
 func (s *SharedCommit) NoRetry() {
-	for _, step := range s.steps {
-		step.Execution.NoRetry = true
+	for i := range s.steps {
+		s.steps[i].NoRetry = true
 	}
 }
 
@@ -165,7 +165,6 @@ func (s *SharedCommit) Finish() (task func(Cluster) error, drops []Step) {
 // Execution is the commands that a step carries, and their outcome.
 type Execution struct {
 	Commands []kv.Command
-	NoRetry  bool // any definite refusal by a group ends the step
 
 	Err  error   // why the step has failed
 	Took float64 // ms until its verdict, if the Cluster measures that

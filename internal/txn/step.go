@@ -100,6 +100,7 @@ type Step struct {
 	Receipts     []Receipt  // of a Commit
 	Execution    *Execution // optional; Append leaves its commands to the batch that carries the step
 
+	NoRetry     bool     // any definite refusal by a group ends the step; not encoded
 	intentFills kv.DBSet // the Fills of the Prepare that it resolves, if its sender knows them; not encoded
 }
 

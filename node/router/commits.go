@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"slices"
 
 	"shardkv/internal/kv"
@@ -38,12 +39,12 @@ func (r *Router) sampleRequest(req *coordinator.Request) *commits.Commit {
 		commit.Add([]byte(w.Key.Name))
 	}
 	guard := req.Guard
-	req.Guard = func(cmd kv.Command) error {
+	req.Guard = func(ctx context.Context, cmd kv.Command) error {
 		addKeys(commit, cmd) // A script may use keys that it has not declared.
 		if guard == nil {
 			return nil
 		}
-		return guard(cmd)
+		return guard(ctx, cmd)
 	}
 	return commit
 }

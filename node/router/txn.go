@@ -61,7 +61,7 @@ func (c *Conn) run(ctx context.Context, req coordinator.Request) (kv.Reply, erro
 			return kv.Reply{}, err
 		}
 	}
-	req.Guard = c.doubts.Guard(ctx)
+	req.Guard = c.doubts.Guard()
 	if commit := c.r.sampleRequest(&req); commit != nil {
 		defer commit.End()
 	}

@@ -166,7 +166,7 @@ func (c *Coordinator) Run(ctx context.Context, r Request) (kv.Reply, error) {
 				return txn.Refusal(errLate.Error())
 			}
 			if r.Guard != nil {
-				return r.Guard(cmd)
+				return r.Guard(ctx, cmd)
 			}
 			return nil
 		})

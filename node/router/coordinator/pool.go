@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +9,7 @@ import (
 	"shardkv/internal/kv"
 	"shardkv/internal/shard"
 	"shardkv/internal/txn"
+	"shardkv/node/router/deadline"
 )
 
 // An attempt costs as much as several small scripts. So while a group is busy, small jobs without
@@ -28,12 +29,15 @@ const (
 	slowPool    = 5 * time.Millisecond
 	pauseFactor = 20
 	maxPause    = time.Second
+	// It also pauses after so many jobs in a row have waited for nobody, as behind attempts that are stuck.
+	maxLonely = 4
 )
 
 // poolKey is what jobs must have in common. A commit may wait for its group, and for the eviction in a cache.
 type poolKey struct {
-	group shard.GID
-	db    uint8
+	group   shard.GID
+	dbs     kv.DBSet
+	noTouch bool
 }
 
 type pool struct {
@@ -41,6 +45,7 @@ type pool struct {
 	underWay    int // attempts
 	next        *gathering
 	pausedUntil time.Time
+	lonely      int // gatherings of one job, in a row
 }
 
 // gathering is the jobs of one attempt, which runs on the goroutine of the first.
@@ -56,7 +61,7 @@ func (c *Coordinator) poolOf(j *job) *pool {
 		return nil
 	}
 	cluster := c.cluster(j.ctx)
-	var common poolKey
+	common := poolKey{noTouch: j.noTouch}
 	for _, key := range slices.Concat(j.keys, j.shared) {
 		op := txn.Op{Key: key}
 		group := cluster.Group(op.Shard(cluster.Keys()))
@@ -65,7 +70,7 @@ func (c *Coordinator) poolOf(j *job) *pool {
 		}
 		common.group = group
 		if key.DB != kv.FunctionDB {
-			common.db = key.DB
+			common.dbs.Add(key.DB)
 		}
 	}
 	found, ok := c.pools.Load(common)
@@ -130,6 +135,13 @@ func (p *pool) await(g *gathering) {
 	if p.next == g {
 		p.start()
 	}
+	p.lonely++
+	if len(g.jobs) > 1 {
+		p.lonely = 0
+	}
+	if p.lonely >= maxLonely {
+		p.pausedUntil = time.Now().Add(pauseFactor * gatherTime)
+	}
 }
 
 func (p *pool) start() {
@@ -153,19 +165,20 @@ func (p *pool) pause(d time.Duration) {
 	p.pausedUntil = time.Now().Add(min(d, maxPause))
 }
 
-// runPooled makes the one attempt of a gathering. It has batchTime to get to its commit.
+// runPooled makes the one attempt of a gathering. It has batchTime to get to its commit, which
+// then waits neither among large commits nor for a shard that moves.
 func (c *Coordinator) runPooled(jobs []*job) (smooth bool) {
-	ctx, stop := c.sharedContext(jobs)
+	shared, stop := c.sharedContext(jobs)
 	defer stop()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	timer := time.AfterFunc(batchTime, cancel)
-	defer timer.Stop()
+	ctx := deadline.WithTimeout(shared, batchTime)
+	defer ctx.Stop()
 	start, quick := time.Now(), false
 	b := c.newBatch(jobs...)
+	b.plan.NoRetry = true
 	b.mayCommit = func(a *txn.Attempt) bool {
 		quick = time.Since(start) < slowPool
-		return timer.Stop() && a.Size() <= batchBytes && a.UsedOnlyDeclared()
+		deadline.Progress(ctx, math.MaxInt32) // From here on, only the clients' deadline counts.
+		return a.Written() < largeCommit && a.Size() <= batchBytes && a.UsedOnlyDeclared()
 	}
 	return b.attempt(ctx) == nil && quick
 }

@@ -14,7 +14,8 @@ import (
 	"shardkv/internal/txn"
 )
 
-// lockedKey is a group in which a Load of the key "locked" waits until its caller gives up.
+// lockedKey is a group in which a Load of the key "locked" waits until its caller gives up,
+// and so does a Commit of the key "moving".
 type lockedKey struct {
 	*oneGroup
 	ctx context.Context
@@ -28,14 +29,26 @@ func (g lockedKey) Query(queries []txn.Query) ([]txn.Answer, error) {
 	return g.oneGroup.Query(queries)
 }
 
+func (g lockedKey) Send(steps []txn.Step) []error {
+	if !slices.ContainsFunc(steps[0].Ops, func(op txn.Op) bool { return op.Key.Name == "moving" }) {
+		return g.oneGroup.Send(steps)
+	}
+	if !steps[0].NoRetry {
+		<-g.ctx.Done()
+	}
+	return []error{errLate}
+}
+
 // increment adds one to a key, and then does what trouble says.
 func increment(ctx context.Context, c *Coordinator, key, trouble string) (kv.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if trouble == "locked key" {
+	switch trouble {
+	case "locked key":
 		key = "locked"
-	}
-	if trouble == "hang-up" {
+	case "moving shard":
+		key = "moving"
+	case "hang-up":
 		time.AfterFunc(500*time.Microsecond, cancel)
 	}
 	return c.Run(ctx, Request{Keys: []kv.Key{{Name: key}}, Body: func(ctx context.Context, tx Tx) (kv.Reply, error) {
@@ -58,7 +71,7 @@ func increment(ctx context.Context, c *Coordinator, key, trouble string) (kv.Rep
 // If this fails, unrelated scripts each pay for an attempt, run twice, or wait for a stranger's trouble.
 func TestPools(t *testing.T) {
 	const clients, rounds = 24, 150
-	for _, trouble := range []string{"none", "error", "hang-up", "locked key", "undeclared key", "endless body", "slow body"} {
+	for _, trouble := range []string{"none", "error", "hang-up", "locked key", "moving shard", "undeclared key", "endless body", "slow body"} {
 		synctest.Test(t, func(t *testing.T) {
 			g := newOneGroup()
 			c := New(1, func(ctx context.Context) txn.Cluster { return lockedKey{g, ctx} }, nil)
@@ -98,6 +111,28 @@ func TestPools(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStuckScriptsDoNotSlowALoneClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rounds = 100
+		g := newOneGroup()
+		c := New(1, func(context.Context) txn.Cluster { return g }, nil)
+		defer c.Close()
+		var stuck sync.WaitGroup
+		defer stuck.Wait()
+		for i := range busyAttempts {
+			stuck.Go(func() { _, _ = increment(t.Context(), c, fmt.Sprint(i), "endless body") })
+		}
+		synctest.Wait()
+		start := time.Now()
+		for range rounds {
+			_, _ = increment(t.Context(), c, "lone", "none")
+		}
+		if each := time.Since(start) / rounds; each > 2200*time.Microsecond {
+			t.Errorf("a script takes %v", each)
+		}
+	})
 }
 
 func TestFewScriptsWaitForNobody(t *testing.T) {

@@ -54,9 +54,9 @@ type Request struct {
 	// Contended, if set, is called with the keys whenever an attempt is lost to other writers.
 	Contended func([]kv.Key)
 
-	// Guard, if set, is called before each command. Its error fails the attempt, like a key
+	// Guard, if set, is called with the context of Body before each command. Its error fails the attempt, like a key
 	// that is unavailable.
-	Guard func(kv.Command) error
+	Guard func(context.Context, kv.Command) error
 
 	// Body may run several times and on another goroutine, and only its last run counts.
 	// It must return soon after ctx ends, when Exec fails too. An error discards its writes, and the error's

@@ -191,11 +191,11 @@ func (c *Conn) AwaitKeys(ctx context.Context, keys []kv.Key) error {
 
 // Guard returns Check for the commands of a transaction, or nil if none has to wait. It waits
 // only briefly for an abandoned write, since other transactions may share the attempt.
-func (c *Conn) Guard(ctx context.Context) func(kv.Command) error {
+func (c *Conn) Guard() func(context.Context, kv.Command) error {
 	if c.Clear() {
 		return nil
 	}
-	return func(cmd kv.Command) error {
+	return func(ctx context.Context, cmd kv.Command) error {
 		keys := cmd.AllKeys()
 		if slices.ContainsFunc(keys, func(key kv.Key) bool { return c.Unfenced(c.set.shardOf(key)) }) {
 			return ErrUnfenced

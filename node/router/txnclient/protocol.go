@@ -51,7 +51,7 @@ func (p stepProtocol) Send(ctx context.Context, node string, gid shard.GID, requ
 func (p stepProtocol) Judge(r delivery.Request[*txn.Step], from shard.GID, reply machine.BatchReply) (delivery.Reason, bool) {
 	p.dispatcher.Learn(r.Shard, reply.Code, from, reply.Ask)
 	final, _ := reply.StepOutcome(r.InDoubt)
-	if e := r.Body.Execution; e != nil && e.NoRetry && !r.InDoubt {
+	if r.Body.NoRetry && !r.InDoubt {
 		final = true
 	}
 	return delivery.ReasonOf(reply.Code, from, r.Shard), final
