@@ -112,12 +112,12 @@ func (b *Batch) scanWithin(bounds memtable.Bounds, fn func(row, value []byte) bo
 	b.scans++
 	b.scanned = b.scanned[:0]
 	b.deleted = 0
-	b.Fail(b.scan(bounds, func(row, value []byte) ([]byte, bool) {
+	b.Fail(b.scan(bounds, func(row, value []byte) bool {
 		if len(b.scanned) < maxScanned {
 			b.scanned = append(b.scanned, scannedRow{maphash.Bytes(rowSeed, row), memtable.Write{Row: row, Value: value}.Size()})
 		}
-		return nil, fn(row, value)
-	}))
+		return fn(row, value)
+	}, nil))
 	b.scans--
 }
 

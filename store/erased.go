@@ -49,11 +49,21 @@ func (b *deletionBurst) reset() {
 // DeleteSized is Delete for a row that exists with a value of about that length. It reads no table.
 func (b *Batch) DeleteSized(row []byte, valueLen int64) {
 	tombstone := memtable.Write{Row: row, Delete: true}
-	if _, unflushed := b.inMemory(row); !unflushed {
+	if !b.unflushed(row) {
 		b.erased += tombstone.Size() + valueLen
 	}
 	b.tombstones += tombstone.Size()
 	b.set(tombstone)
+}
+
+// unflushed reports whether the last write of a row is in the batch or a memtable.
+func (b *Batch) unflushed(row []byte) bool {
+	b.settle()
+	_, found := b.place[string(row)]
+	if !found {
+		_, found = b.inMemory(row)
+	}
+	return found
 }
 
 // takeErased takes up to so many bytes from those that batches have deleted.

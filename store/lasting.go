@@ -65,7 +65,8 @@ func (v *View) ChangedSince(older *View) func(prefix, from []byte, fn func(row, 
 			return
 		}
 		mem := memtable.NewIterator(nil, v.memory(), v.index, b)
-		show := func(w memtable.Write) bool {
+		defer mem.Close()
+		show := func(w *memtable.Write) bool {
 			defer fault.PassPanic()
 			return fn(w.Row, w.Value, !w.Delete)
 		}
@@ -74,7 +75,7 @@ func (v *View) ChangedSince(older *View) func(prefix, from []byte, fn func(row, 
 }
 
 // mergeWrites is merge for a caller that wants the tombstones too, so it skips no gaps.
-func (r *reading) mergeWrites(b memtable.Bounds, mem *memtable.Iterator, disk *lsm.Iterator, fn func(memtable.Write) bool) error {
+func (r *reading) mergeWrites(b memtable.Bounds, mem *memtable.Iterator, disk *lsm.Iterator, fn func(*memtable.Write) bool) error {
 	for {
 		newer := mem.Current()
 		w, err := disk.Current()

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"slices"
 
 	"shardkv/store/fault"
@@ -52,18 +51,12 @@ func (r *reading) inMemory(row []byte) (w memtable.Write, ok bool) {
 	return w, ok
 }
 
-// visit is called for each row of a scan; row and value are valid during the call
-// only. The scan goes on while it returns more: with the next row if to is nil,
-// else with the first row from to on, which must be greater; only an ascending scan may skip.
-type visit func(row, value []byte) (to []byte, more bool)
+// visit is called for each row of a scan, until it returns false. Row and value are valid during the call only.
+type visit = func(row, value []byte) bool
 
-// everyRow is the visit that skips nothing.
-func everyRow(fn func(row, value []byte) bool) visit {
-	return func(row, value []byte) ([]byte, bool) { return nil, fn(row, value) }
-}
-
-// scan visits the rows within b.
-func (r *reading) scan(b memtable.Bounds, fn visit) error {
+// scan visits the rows within b. An ascending scan may have a skip, where fn leaves
+// a greater row to go on at, or nil for the next one.
+func (r *reading) scan(b memtable.Bounds, fn visit, skip *[]byte) error {
 	if b.Lo = max(b.Lo, string(rune(ownRows+1))); b.Empty() {
 		return r.db.latch.Err()
 	}
@@ -71,7 +64,9 @@ func (r *reading) scan(b memtable.Bounds, fn visit) error {
 	for seek := true; seek && !run.bounds.Empty(); {
 		memtables := r.memory()
 		err := r.db.tree.Scan(r.index, run.bounds, func(disk *lsm.Iterator) (err error) {
-			seek, err = r.merge(&run, memtable.NewIterator(run.own, memtables, r.index, run.bounds), disk, fn)
+			mem := memtable.NewIterator(run.own, memtables, r.index, run.bounds)
+			defer mem.Close()
+			seek, err = r.merge(&run, mem, disk, fn, skip)
 			return err
 		})
 		if err != nil {
@@ -84,31 +79,41 @@ func (r *reading) scan(b memtable.Bounds, fn visit) error {
 
 // merge visits the rows of both iterators, until the end or a gap to seek past. A row in
 // memory hides that on disk.
-func (r *reading) merge(run *tombstoneRun, mem *memtable.Iterator, disk *lsm.Iterator, fn visit) (seek bool, err error) {
+func (r *reading) merge(run *tombstoneRun, mem *memtable.Iterator, disk *lsm.Iterator, fn visit, skip *[]byte) (seek bool, err error) {
 	b := run.bounds
+	calling := false
+	defer fault.PassPanicIf(&calling)
 	for {
 		newer := mem.Current()
 		w, err := disk.Current()
-		if err = cmp.Or(err, r.db.latch.Err()); err != nil || w.Row == nil && newer.Row == nil {
+		if err == nil {
+			err = r.db.latch.Err()
+		}
+		if err != nil || w.Row == nil && newer.Row == nil {
 			return false, err
 		}
 		inMemory, onDisk := !b.Before(w.Row, newer.Row), !b.Before(newer.Row, w.Row)
 		if inMemory {
 			w = newer
 		}
-		if !w.Delete {
-			run.end()
-		} else if run.step(w.Row) {
+		if w.Delete && run.step(w.Row) {
 			return true, nil
 		}
-		to, more := call(fn, w)
-		if !more {
-			return false, nil
-		}
-		if to != nil {
-			mem.SeekGE(to)
-			disk.SeekGE(to)
-			continue
+		if !w.Delete {
+			if run.steps > 0 {
+				run.end()
+			}
+			calling = true
+			more := fn(slices.Clip(w.Row), w.Value)
+			calling = false
+			if !more {
+				return false, nil
+			}
+			if skip != nil && *skip != nil {
+				mem.SeekGE(*skip)
+				disk.SeekGE(*skip)
+				continue
+			}
 		}
 		if onDisk {
 			disk.Next()
@@ -117,13 +122,4 @@ func (r *reading) merge(run *tombstoneRun, mem *memtable.Iterator, disk *lsm.Ite
 			mem.Next()
 		}
 	}
-}
-
-// call shows fn a row unless it is deleted.
-func call(fn visit, w memtable.Write) (to []byte, more bool) {
-	if w.Delete {
-		return nil, true
-	}
-	defer fault.PassPanic()
-	return fn(slices.Clip(w.Row), w.Value)
 }

@@ -67,19 +67,22 @@ func (v *View) dead(prefixes [][]byte, from []byte, max int) (deletes []memtable
 	if bytes.Compare(from, prefixes[0]) < 0 {
 		from = prefixes[0]
 	}
-	err = v.scan(memtable.Prefix(nil, from), func(row, value []byte) (to []byte, more bool) {
+	var to []byte
+	err = v.scan(memtable.Prefix(nil, from), func(row, value []byte) bool {
+		to = nil
 		for !bytes.HasPrefix(row, prefixes[0]) {
 			if bytes.Compare(row, prefixes[0]) < 0 {
-				return prefixes[0], true
+				to = prefixes[0]
+				return true
 			}
 			if prefixes = prefixes[1:]; len(prefixes) == 0 {
-				return nil, false
+				return false
 			}
 		}
 		deletes = append(deletes, memtable.Write{Row: bytes.Clone(row), Delete: true})
 		size += memtable.Write{Row: row, Value: value}.Size()
-		return nil, len(deletes) < max
-	})
+		return len(deletes) < max
+	}, &to)
 	return deletes, size, err
 }
 

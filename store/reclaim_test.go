@@ -319,9 +319,13 @@ func TestErasedIsWhatTablesHold(t *testing.T) {
 	}
 	row := memtable.Write{Row: []byte("row"), Value: noise(1, 1000)}
 	put, erase := func(b *Batch) { b.Put(row.Row, row.Value) }, func(b *Batch) { b.Delete(row.Row) }
+	commit(func(b *Batch) {
+		put(b)
+		b.DeleteSized(row.Row, int64(len(row.Value)))
+	})
 	commit(put)
 	if commit(erase); db.erased.Load() != 0 {
-		t.Errorf("%d bytes for a row of a memtable", db.erased.Load())
+		t.Errorf("%d bytes for a row of a batch or a memtable", db.erased.Load())
 	}
 	commit(put)
 	flush(t, s)

@@ -53,7 +53,7 @@ func TestReplay(t *testing.T) {
 				}
 				naive := reading{db: s.db.Load(), index: ^uint64(0)}
 				rows := map[string]string{}
-				if err := naive.scan(memtable.Bounds{}, func(row, value []byte) ([]byte, bool) { rows[string(row)] = string(value); return nil, true }); err != nil {
+				if err := naive.scan(memtable.Bounds{}, func(row, value []byte) bool { rows[string(row)] = string(value); return true }, nil); err != nil {
 					t.Fatal(err)
 				}
 				if sumOf(rows) == sumOf(model(at)) {

@@ -75,7 +75,9 @@ func (t *tombstoneRun) end() {
 // the first row that the batch has written.
 func (t *tombstoneRun) committed(from, to string) memtable.Bounds {
 	b := memtable.Bounds{Lo: min(from, to), Hi: max(from, to), Reverse: t.bounds.Reverse}
-	switch row := memtable.NewIterator(t.own, nil, t.index, b).Current().Row; {
+	own := memtable.NewIterator(t.own, nil, t.index, b)
+	defer own.Close()
+	switch row := own.Current().Row; {
 	case row == nil:
 	case b.Reverse:
 		b.Lo = string(row) + "\x00"

@@ -84,7 +84,7 @@ func (v *View) Get(row []byte) ([]byte, bool) {
 // during the call only. After a fault it ends early, and Err says why.
 func (v *View) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 	if !v.unusable() {
-		v.Fail(v.scan(memtable.Prefix(prefix, from), everyRow(fn)))
+		v.Fail(v.scan(memtable.Prefix(prefix, from), fn, nil))
 	}
 }
 
@@ -93,7 +93,7 @@ func (v *View) Scan(prefix, from []byte, fn func(row, value []byte) bool) {
 // nothing. fn may read and scan the view.
 func (v *View) ScanRange(lo, hi []byte, reverse bool, fn func(row, value []byte) bool) {
 	if !v.unusable() {
-		v.Fail(v.scan(memtable.Bounds{Lo: string(lo), Hi: string(hi), Reverse: reverse}, everyRow(fn)))
+		v.Fail(v.scan(memtable.Bounds{Lo: string(lo), Hi: string(hi), Reverse: reverse}, fn, nil))
 	}
 }
 
@@ -107,13 +107,15 @@ func (v *View) SkipScan(prefix []byte, fn func(row []byte) (to []byte)) {
 	}
 	bounds := memtable.Prefix(prefix, nil)
 	bounds.NoValues = true
-	err := v.scan(bounds, func(row, _ []byte) ([]byte, bool) {
-		to := fn(row)
+	var to []byte
+	err := v.scan(bounds, func(row, _ []byte) bool {
+		to = fn(row)
 		if len(to) == len(row)+1 && to[len(row)] == 0 && bytes.HasPrefix(to, row) {
-			return nil, true // a step is cheaper than a seek
+			to = nil // a step is cheaper than a seek
+			return true
 		}
-		return to, to != nil
-	})
+		return to != nil
+	}, &to)
 	v.Fail(err)
 }
 

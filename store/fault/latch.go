@@ -72,8 +72,17 @@ func (l *Latch) Guard(read func() error) (err error) {
 
 // PassPanic, deferred around a callback inside Guard, keeps the callback's own
 // panic from being taken for damage.
-func PassPanic() {
-	switch r := recover().(type) {
+func PassPanic() { pass(recover()) }
+
+// PassPanicIf is PassPanic around many calls. calling is set during each.
+func PassPanicIf(calling *bool) {
+	if *calling {
+		pass(recover())
+	}
+}
+
+func pass(recovered any) {
+	switch r := recovered.(type) {
 	case nil:
 	case pageFault:
 		panic(r)

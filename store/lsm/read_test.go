@@ -101,7 +101,7 @@ func (f *fixture) expectMirrorScan(index uint64, prefix, from []byte) {
 				return err
 			}
 			if !w.Delete {
-				down = append(down, describe(w))
+				down = append(down, describe(*w))
 			}
 		}
 	}))

@@ -28,7 +28,7 @@ func (b Bounds) Contain(row []byte) bool {
 }
 
 // Before reports whether a scan reaches row x before row y. Nil is the end of the scan.
-func (b Bounds) Before(x, y []byte) bool {
+func (b *Bounds) Before(x, y []byte) bool {
 	switch {
 	case x == nil || y == nil:
 		return x != nil

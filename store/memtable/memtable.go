@@ -18,7 +18,7 @@ const (
 	RowOverhead       = 160
 	partitionOverhead = 256
 	treeOverhead      = 512 // of a B-tree with one row
-	sortedOverhead    = 48  // of a row that is in a B-tree
+	sortedOverhead    = 64  // of a row that is in a B-tree
 	// diskOverhead is what a version takes in a table file beside those.
 	diskOverhead = 32
 	// maxPending bounds the versions that are not yet in the map. Inserting many

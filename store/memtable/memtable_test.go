@@ -49,7 +49,7 @@ func TestIterator(t *testing.T) {
 			}
 			it := NewIterator(nil, []*Table{mem}, index, b)
 			for ; it.Current().Row != nil; it.Next() {
-				got = append(got, it.Current())
+				got = append(got, *it.Current())
 			}
 			if !reflect.DeepEqual(got, want) {
 				t.Fatalf("prefix %q from %q at %d: got %v, want %v", prefix, from, index, got, want)
@@ -66,7 +66,7 @@ func TestShortScan(t *testing.T) {
 	}
 	for reverse, want := range map[bool]string{false: "rr0000", true: "rr2999"} {
 		it := NewIterator(nil, []*Table{mem}, 1, Bounds{Reverse: reverse})
-		if got, left := it.Current().Key(), len(it.cursors[0].page); got != want || left >= minPage {
+		if got, left := it.Current().Key(), len(it.cursors[0].page); got != want || left > minPage {
 			t.Errorf("at %q with %d rows read ahead, want %q", got, left, want)
 		}
 	}
@@ -100,4 +100,27 @@ func TestScansBesideWriter(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+// Abbreviated keys sort like their rows, wherever those differ from the base.
+func TestAbbreviatedKeys(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 2))
+	for _, shared := range []int{0, 25, maxBase - 3, 2 * maxBase} {
+		row := func() string {
+			b := bytes.Repeat([]byte{1}, shared+r.IntN(12))
+			for i := len(b) - 1; i >= 0 && r.IntN(10) > 0; i-- {
+				b[i] = "\x00\x01\xff"[r.IntN(3)]
+			}
+			return "r" + string(b)
+		}
+		for range 100 {
+			var s Sorted
+			s.Set(Write{Row: []byte(row())})
+			for range 100 {
+				if a, b := row(), row(); s.keyOf(a).less(s.keyOf(b)) != (a < b) {
+					t.Fatalf("with base %q, %q and %q are in the wrong order", s.base, a, b)
+				}
+			}
+		}
+	}
 }

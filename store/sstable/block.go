@@ -17,6 +17,8 @@ const (
 	blockBytes = 4 << 10
 	// The fixed bytes of an entry before its key and its value, and its offset.
 	keyHead, valueHead, offsetBytes = 4, 3, 4
+	// versionBytes end a key.
+	versionBytes = 8
 	// bitDelete marks a tombstone in the flags of an entry.
 	bitDelete = 1 << 0
 	// stackKey is the longest key that a lookup handles without allocating.
@@ -44,10 +46,10 @@ func AppendKey(b, row []byte, index uint64) []byte {
 func FirstKey(row []byte) []byte { return y.KeyWithTs(row, newest) }
 
 // Row returns the key without its version.
-func (e Entry) Row() []byte { return y.ParseKey(e.Key) }
+func (e *Entry) Row() []byte { return y.ParseKey(e.Key) }
 
 // Version returns the Raft index at which the entry was flushed.
-func (e Entry) Version() uint64 { return y.ParseTs(e.Key) }
+func (e *Entry) Version() uint64 { return y.ParseTs(e.Key) }
 
 // block is a block whose checksum is right.
 type block struct{ entries, offsets []byte }
@@ -79,26 +81,48 @@ func cutUint32(b []byte) (rest []byte, n int) {
 	return b[:end], int(binary.BigEndian.Uint32(b[end:]))
 }
 
-func (b block) len() int { return len(b.offsets) / offsetBytes }
+func (b *block) len() int { return len(b.offsets) / offsetBytes }
 
-// entry returns an entry, whose key is appended to buf; its value aliases the block.
-func (b block) entry(i int, buf []byte) Entry {
+// parts returns the start of a key that entry i shares with the first entry, the rest of that key,
+// and what follows it.
+func (b *block) parts(i int) (shared, own, rest []byte) {
 	order, e := binary.NativeEndian, b.entries
 	if i+1 < b.len() {
 		e = e[:order.Uint32(b.offsets[offsetBytes*(i+1):])]
 	}
 	e = e[order.Uint32(b.offsets[offsetBytes*i:]):]
-	shared, own := order.Uint16(e), order.Uint16(e[2:])
-	key := append(buf, b.entries[keyHead:][:shared]...)
-	key = append(key, e[keyHead:][:own]...)
-	rest := e[keyHead:][own:]
-	return Entry{Key: key, Value: slices.Clip(rest[valueHead:]), Delete: rest[0]&bitDelete != 0, unknown: rest[0]&^bitDelete|rest[1]|rest[2] != 0}
+	end := keyHead + int(order.Uint16(e[2:]))
+	return b.entries[keyHead:][:order.Uint16(e)], e[keyHead:end], e[end:]
+}
+
+// setValue decodes what follows the key of an entry. The value aliases it.
+func (e *Entry) setValue(rest []byte) {
+	e.Value = slices.Clip(rest[valueHead:])
+	e.Delete = rest[0]&bitDelete != 0
+	e.unknown = rest[0]&^bitDelete|rest[1]|rest[2] != 0
+}
+
+// entry returns an entry, whose key is appended to buf; its value aliases the block.
+func (b *block) entry(i int, buf []byte) (e Entry) {
+	shared, own, rest := b.parts(i)
+	e.setValue(rest)
+	e.Key = append(append(buf, shared...), own...)
+	return e
+}
+
+// isVersionOf reports whether the key with these two parts is that of row.
+func isVersionOf(row, shared, own []byte) bool {
+	n := min(len(shared), len(row))
+	return len(shared)+len(own) == len(row)+versionBytes && string(row[n:]) == string(own[:len(row)-n]) && string(row[:n]) == string(shared[:n])
 }
 
 // search returns the first entry that is not below a key; len if there is none.
-func (b block) search(key []byte) int {
+func (b *block) search(key []byte) int {
 	buf := make([]byte, 0, stackKey)
-	return sort.Search(b.len(), func(i int) bool { return y.CompareKeys(b.entry(i, buf).Key, key) >= 0 })
+	return sort.Search(b.len(), func(i int) bool {
+		shared, own, _ := b.parts(i)
+		return y.CompareKeys(append(append(buf, shared...), own...), key) >= 0
+	})
 }
 
 // blockBuilder makes one block after another in the same memory.

@@ -175,7 +175,7 @@ func (x *tableIndex) startsWith(i int, key []byte) bool {
 func (x *tableIndex) blockFor(key []byte, f *fence) int {
 	from, to := x.starts.equal(f)
 	from, to = max(from-1, 0)*fenceBlocks, min(max(to, 1)*fenceBlocks, x.count)
-	if to-from > 1 {
+	if to-from > 1 && to-from <= 4*fenceBlocks { // A large collection has many blocks behind equal fences.
 		a, b := x.handle(from), x.handle(to-1)
 		touch(x.index.Bytes[min(a.Table().Pos, b.Table().Pos):max(a.Table().Pos, b.Table().Pos)])
 	}

@@ -79,7 +79,7 @@ func (it *Iterator) moved(err error) {
 	case it.runs[0].ended:
 		it.runs[0].release()
 		heap.Pop(&it.runs)
-	default:
+	case len(it.runs) > 1:
 		heap.Fix(&it.runs, 0)
 	}
 }

@@ -19,6 +19,13 @@ type Rows struct {
 
 	merged   Iterator
 	row, key []byte // buffers
+	current  memtable.Write
+
+	// Most rows follow one of the same run. While they come before limit, the other runs
+	// and the bounds need no look.
+	limit []byte // nil for none
+	end   []byte // the bound at which the scan ends
+	alone bool   // no other run has the current row
 }
 
 // AddRun is Iterator.AddRun for those of the tables that overlap the bounds.
@@ -39,10 +46,17 @@ func (it *Rows) AddRun(tables []*Table) {
 
 // First moves to the first row in the direction of the scan.
 func (it *Rows) First() {
+	if !it.merged.Valid() {
+		return
+	}
 	if !it.Bounds.Reverse {
+		if it.Bounds.Hi != "" {
+			it.end = []byte(it.Bounds.Hi)
+		}
 		it.SeekGE([]byte(it.Bounds.Lo))
 		return
 	}
+	it.end = []byte(it.Bounds.Lo)
 	it.merged.moveAll(func(r *run) error {
 		r.reverse = true
 		if it.Bounds.Hi == "" {
@@ -50,6 +64,7 @@ func (it *Rows) First() {
 		}
 		return it.settle(r, r.seekLT(it.keyAt([]byte(it.Bounds.Hi), newest)))
 	})
+	it.arrive()
 }
 
 // SeekGE moves an ascending scan forward to the first row that is not below row.
@@ -60,25 +75,60 @@ func (it *Rows) SeekGE(row []byte) {
 		}
 		return it.settle(r, r.seekGE(it.keyAt(row, it.Index)))
 	})
+	it.arrive()
 }
 
 // Current returns the current write, which is valid until the scan moves. Its Row
 // is nil at the end.
-func (it *Rows) Current() (memtable.Write, error) {
-	if !it.merged.Valid() {
-		return memtable.Write{}, it.merged.Err()
-	}
-	e := it.merged.Entry()
-	return memtable.Write{Row: e.Row(), Value: e.Value, Delete: e.Delete}, nil
-}
+func (it *Rows) Current() (*memtable.Write, error) { return &it.current, it.merged.err }
 
 // Next moves past the current row.
 func (it *Rows) Next() {
-	it.row = append(it.row[:0], it.merged.Entry().Row()...)
-	for it.merged.Valid() && bytes.Equal(it.merged.Entry().Row(), it.row) {
+	r := it.merged.runs[0]
+	if !it.alone || !r.stepInBlock() {
+		it.leaveInAllRuns()
+		it.arrive()
+		return
+	}
+	e := &r.entry
+	if version := e.Version(); version <= it.Index && version >= it.Bounds.Since && !e.unknown &&
+		it.Bounds.Before(e.Row(), it.limit) && (!r.reverse || r.startsRow()) {
+		it.show(e)
+		return
+	}
+	it.merged.moved(it.settle(r, r.check()))
+	it.arrive()
+}
+
+func (it *Rows) leaveInAllRuns() {
+	it.row = append(it.row[:0], it.current.Row...)
+	for it.merged.Valid() && bytes.Equal(it.merged.runs[0].entry.Row(), it.row) {
 		r := it.merged.runs[0]
 		it.merged.moved(it.settle(r, it.leaveRow(r)))
 	}
+}
+
+// arrive makes the row of the first run the current one, and finds the limit.
+func (it *Rows) arrive() {
+	runs := it.merged.runs
+	if len(runs) == 0 {
+		it.current = memtable.Write{}
+		return
+	}
+	it.show(&runs[0].entry)
+	it.limit = it.end
+	for _, r := range runs[1:min(len(runs), 3)] { // the second of a heap is a child of the first
+		if it.Bounds.Before(r.entry.Row(), it.limit) {
+			it.limit = r.entry.Row()
+		}
+	}
+	it.alone = len(runs) == 1 || it.Bounds.Before(it.current.Row, it.limit)
+}
+
+func (it *Rows) show(e *Entry) {
+	it.current.Row = e.Row()
+	it.current.Value = e.Value
+	it.current.Delete = e.Delete
 }
 
 // Close releases the tables.

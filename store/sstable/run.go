@@ -22,6 +22,7 @@ type run struct {
 	blockNum int
 	entry    Entry
 	entryNum int
+	shared   int // bytes at the start of entry.Key that are known to be those of the block's first key
 }
 
 // seekGE moves to the first entry that is not below key.
@@ -120,6 +121,7 @@ func (r *run) openBlock(n int) (err error) {
 		return nil
 	}
 	r.blockNum = n
+	r.shared = 0
 	if r.noValues && r.reader.holdsLargeValue(n) {
 		h := r.reader.handle(n)
 		r.block = r.keys.keyBlock(h.KeyBytes())
@@ -138,15 +140,53 @@ func (r *run) release() {
 }
 
 func (r *run) decode() error {
-	if r.entry = r.block.entry(r.entryNum, r.entry.Key[:0]); r.entry.unknown {
+	r.setEntry(r.block.parts(r.entryNum))
+	return r.check()
+}
+
+func (r *run) check() error {
+	if r.entry.unknown {
 		return r.reader.bad(errUnknownEntry)
 	}
 	return nil
 }
 
+// setEntry takes what block.parts returns. It copies only the bytes of the key that may have changed.
+func (r *run) setEntry(shared, own, rest []byte) {
+	key := r.entry.Key[:min(r.shared, len(shared))]
+	if len(key) < len(shared) {
+		key = append(key, shared[len(key):]...)
+	}
+	r.entry.Key = append(key, own...)
+	r.shared = len(shared)
+	r.entry.setValue(rest)
+}
+
+// stepInBlock moves to the neighbouring entry if the block has one of another row, and reports whether it has moved.
+func (r *run) stepInBlock() bool {
+	i := r.entryNum + 1
+	if r.reverse {
+		i = r.entryNum - 1
+	}
+	if i < 0 || i >= r.block.len() {
+		return false
+	}
+	shared, own, rest := r.block.parts(i)
+	if isVersionOf(r.entry.Row(), shared, own) {
+		return false
+	}
+	r.entryNum = i
+	r.setEntry(shared, own, rest)
+	return true
+}
+
 // startsRow reports whether the block shows that the entry is its row's newest.
 func (r *run) startsRow() bool {
-	return r.entryNum > 0 && !bytes.Equal(r.entry.Row(), r.block.entry(r.entryNum-1, make([]byte, 0, stackKey)).Row())
+	if r.entryNum == 0 {
+		return false
+	}
+	shared, own, _ := r.block.parts(r.entryNum - 1)
+	return !isVersionOf(r.entry.Row(), shared, own)
 }
 
 // runHeap orders runs by their current rows, and then newest first.
