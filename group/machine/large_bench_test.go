@@ -23,7 +23,7 @@ type stored struct {
 
 // newStored has a sorted set z and a list l with a hole, each of n elements.
 func newStored(b *testing.B, v version.Cluster, n int) *stored {
-	rows, err := store.Open(store.Config{Dir: b.TempDir()})
+	rows, err := store.Open(store.Config{Dir: b.TempDir(), MemTableBytes: 256 << 20, Cache: store.NewCache(64 << 20), Compress: func() bool { return true }})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -143,10 +143,13 @@ func (m *Machine) writeElements(tx Tx, keyRow []byte, v kv.Value, changes []kv.E
 
 func (m *Machine) writeElement(tx Tx, prefix []byte, e kv.Element) {
 	row := append(append(m.slab.take(len(prefix)+len(e.Sub)), prefix...), e.Sub...)
-	if e.Delete {
-		tx.Delete(row)
-	} else {
+	switch {
+	case !e.Delete:
 		tx.Put(row, append(m.slab.take(len(e.Value)), e.Value...))
+	case e.Freed > 0:
+		deleteSized(tx, row, int64(int(e.Freed)-len(e.Sub)))
+	default:
+		tx.Delete(row)
 	}
 }
 

@@ -1,6 +1,9 @@
 package kv
 
-import "bytes"
+import (
+	"bytes"
+	"math"
+)
 
 // Collection is an open key of a stage: a header and ordered rows, whose layout
 // each type defines. The type also keeps Len. Only a stream exists with Len 0.
@@ -47,6 +50,7 @@ func (c *Collection) GetStored(sub []byte) ([]byte, bool) {
 func (c *Collection) lookUp(sub []byte) ([]byte, bool) {
 	value, ok := c.element(c.Stage.view, sub)
 	c.Stage.lookedUp++
+	c.Stage.uncheckedTo -= lookupCost
 	c.CountRead(sub, value)
 	return value, ok
 }
@@ -79,12 +83,33 @@ func (c *Collection) scanStored(r Range, fn func(sub, value []byte) bool) {
 // CountRead bounds how long one command holds up the log.
 func (c *Collection) CountRead(sub, value []byte) {
 	s := c.Stage
-	if s.scanned += len(sub) + len(value) + RowOverhead; s.logged && !s.trims && s.scanned > s.Limits.Scan.Bytes {
-		s.Fail(s.Limits.Scan.Text)
+	s.scanned += len(sub) + len(value) + RowOverhead
+	if s.scanned >= s.uncheckedTo {
+		s.checkRead()
 	}
-	s.checkRoom()
-	s.checkPage()
-	s.checkAllowance()
+}
+
+// checkRead applies the limits on reading, and notes how far a scan may go before it meets one.
+func (s *Stage) checkRead() {
+	s.uncheckedTo = math.MaxInt
+	if s.logged && !s.trims {
+		s.uncheckedTo = s.Limits.Scan.Bytes
+		if s.scanned > s.Limits.Scan.Bytes {
+			s.Fail(s.Limits.Scan.Text)
+		}
+	}
+	if s.allowed.limits() && !s.logged {
+		s.checkRoom()
+		s.uncheckedTo = min(s.uncheckedTo, int(s.allowed))
+	}
+	if s.pager != nil {
+		s.checkPage()
+		s.uncheckedTo = min(s.uncheckedTo, s.pager.scanned+pageScan)
+	}
+	if s.most != (allowance{}) {
+		s.checkAllowance()
+		s.uncheckedTo = min(s.uncheckedTo, s.most.read-s.lookedUp*lookupCost)
+	}
 }
 
 // Insert adds a row that does not exist. It keeps both slices.

@@ -47,6 +47,9 @@ func (c *Collection) changePieces(e Element, oldLen int) {
 		c.change(piece)
 	}
 	e.Value = e.Value[:min(len(e.Value), MaxElement)]
+	if e.Delete {
+		e.Freed = int32(len(e.Sub) + min(oldLen, MaxElement))
+	}
 	c.change(e)
 }
 

@@ -185,6 +185,14 @@ func (p *pending) element(base View, sub []byte) ([]byte, bool) {
 // elements merges the changes into a scan of base. fn may change the row that it is
 // given, and rows that the scan has passed or will not reach.
 func (p *pending) elements(base View, r Range, fn func(sub, value []byte) bool) {
+	if p.changes != nil {
+		p.merge(base, r, fn)
+	} else if base, from := p.beneath(base); from.Header.ID != 0 {
+		base.Elements(from.DB, from.Key, from.Header, r, fn)
+	}
+}
+
+func (p *pending) merge(base View, r Range, fn func(sub, value []byte) bool) {
 	next, more := p.first(r), true
 	emit := func() {
 		more = next.Delete || fn(next.Sub, next.Value)

@@ -28,8 +28,8 @@ type Page struct {
 	Last  bool
 }
 
-// itemsAhead bounds the items that are allocated at once, since a read may still be refused for its size.
-const itemsAhead = 1024
+// ItemsAhead bounds the items that are allocated at once, since a read may still be refused for its size.
+const ItemsAhead = 1024
 
 // Listing is the part of a read's reply that grows with a collection.
 type Listing struct {
@@ -63,7 +63,7 @@ func (c *Collection) List(l Listing) Reply {
 		return p
 	}
 	if l.Counted {
-		p.Items = slices.Grow(p.Items, int(min(max(l.Len(), 0), itemsAhead)))
+		p.Items = slices.Grow(p.Items, int(min(max(l.Len(), 0), ItemsAhead)))
 	}
 	l.Fill(func(item Reply) { p.Items = append(p.Items, item) })
 	// Few reads can have the full room at once. One that would probably pass it does not queue for it.
@@ -154,7 +154,7 @@ func (s *Stage) turnPage() {
 
 // checkPage ends a page that has scanned enough. A scan is never inside a pair.
 func (s *Stage) checkPage() {
-	if s.pager != nil && s.scanned-s.pager.scanned >= pageScan && !s.Failed() {
+	if s.scanned-s.pager.scanned >= pageScan && !s.Failed() {
 		held, items := s.held, s.items
 		if s.turnPage(); s.pager.listing == nil { // the handler still gathers its whole reply
 			s.held, s.items = held, items

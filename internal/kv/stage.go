@@ -15,24 +15,26 @@ import (
 // scans end, so handlers only need to check for it in loops that read nothing.
 type Stage struct {
 	call
-	err      string
-	opened   []*Collection
-	byKey    map[Key]*Collection // the first of opened, once they are many
-	written  int                 // bytes, with RowOverhead
-	held     int                 // bytes gathered for the reply
-	items    int                 // in held
-	scanned  int                 // bytes, with RowOverhead
-	logged   bool
-	lookedUp int // rows
-	staged   int // rows
-	most     allowance
-	deferred bool // it has passed most
-	inLog    bool // it is part of a log entry, not of a transaction
-	trims    bool // see Trims
-	pageable bool // see Command.Pageable
-	pager    *pager
-	random   uint64
-	Leader   Leader // see Command.Leader
+	err         string
+	opened      []*Collection
+	byKey       map[Key]*Collection // the first of opened, once they are many
+	written     int                 // bytes, with RowOverhead
+	held        int                 // bytes gathered for the reply
+	items       int                 // in held
+	scanned     int                 // bytes, with RowOverhead
+	uncheckedTo int                 // of scanned; no limit on reading is below it
+	logged      bool
+	lookedUp    int // rows
+	staged      int // rows
+	most        allowance
+	deferred    bool // it has passed most
+	inLog       bool // it is part of a log entry, not of a transaction
+	trims       bool // see Trims
+	pageable    bool // see Command.Pageable
+	pager       *pager
+	random      uint64
+	kept        []byte // the free end of the memory that Copy cuts from
+	Leader      Leader // see Command.Leader
 }
 
 // RowOverhead is what a row counts towards the limits beside its bytes.
@@ -155,7 +157,23 @@ func (s *Stage) Release(size int) { s.held, s.items = s.held-size-ReplyOverhead,
 // Keep copies bytes out of a scan, and counts them.
 func (s *Stage) Keep(p []byte) []byte {
 	s.Hold(len(p))
-	return append([]byte{}, p...)
+	return s.Copy(p)
+}
+
+// The memory that Copy cuts from grows with the reply, in pieces of up to maxPiece bytes.
+const maxPiece = 4 << 10
+
+// Copy is Keep without the counting. Short copies share an allocation.
+func (s *Stage) Copy(p []byte) []byte {
+	if len(p) == 0 || len(p) > maxPiece/8 {
+		return append([]byte{}, p...)
+	}
+	if len(p) > len(s.kept) {
+		s.kept = make([]byte, max(len(p), min(s.held-ReplyOverhead, maxPiece)))
+	}
+	kept := s.kept[:len(p):len(p)]
+	s.kept = s.kept[copy(kept, p):]
+	return kept
 }
 
 // Bulk is Keep for an item of the reply.

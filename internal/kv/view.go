@@ -93,6 +93,7 @@ type Write struct {
 type Element struct {
 	Sub, Value []byte
 	Delete     bool
+	Freed      int32 // with Delete: the bytes of the row's subkey and value, or 0 if unknown; it is not encoded
 }
 
 func (e Element) size() int { return len(e.Sub) + len(e.Value) + 6 }
@@ -163,7 +164,7 @@ func ReadWrite(r *wire.Reader) Write {
 	}
 	n := r.Count(4)
 	for w.Elements = slices.Grow(w.Elements, n); n > 0 && r.Err() == nil; n-- {
-		e := Element{r.Bytes(), r.Bytes(), r.Bool()}
+		e := Element{Sub: r.Bytes(), Value: r.Bytes(), Delete: r.Bool()}
 		if len(e.Sub) == 0 || len(e.Sub) > MaxSub || len(e.Value) > MaxElement {
 			r.Fail("element of %d and %d bytes", len(e.Sub), len(e.Value))
 		}

@@ -2,7 +2,6 @@
 package dict
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
@@ -171,11 +170,13 @@ func (d Dict) Each(fn func(name, value []byte) bool) {
 
 func (d Dict) keep(name, value []byte) Entry {
 	d.Stage.Hold(len(name) + len(value))
-	return Entry{append([]byte{}, name...), bytes.Clone(value)}
+	return Entry{d.Stage.Copy(name), d.Stage.Copy(value)}
 }
 
 func (d Dict) all() (entries []Entry) {
-	d.Stage.Expect(d.count())
+	count := d.count()
+	d.Stage.Expect(count)
+	entries = slices.Grow(entries, int(min(max(count, 0), kv.ItemsAhead)))
 	d.Each(func(name, value []byte) bool {
 		entries = append(entries, d.keep(name, value))
 		return true

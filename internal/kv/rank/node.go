@@ -29,23 +29,24 @@ type node struct {
 // entryAt decodes the entry at an offset, and returns the offset behind it. A malformed one fails
 // the command, and reads as an empty leaf that ends the node.
 func (t *Tree) entryAt(n *node, at int) (e entry, end int) {
-	valid := true
-	number := func() uint64 {
-		v, size := binary.Uvarint(n.data[at:])
-		valid = valid && size > 0
-		at += max(size, 0)
-		return v
+	from, count, child, end := t.fieldsAt(n.data, at)
+	return entry{from, count, child}, end
+}
+
+// fieldsAt is entryAt for a search, since results that are not in a struct stay in registers.
+func (t *Tree) fieldsAt(data []byte, at int) (from []byte, count int64, child uint64, end int) {
+	size, n := binary.Uvarint(data[at:])
+	if n > 0 && size < uint64(len(data)-at-n) {
+		at += n + int(size)
+		from = data[at-int(size) : at : at]
+		if rows, n := binary.Uvarint(data[at:]); n > 0 {
+			if child, m := binary.Uvarint(data[at+n:]); m > 0 {
+				return from, int64(rows), child, at + n + m
+			}
+		}
 	}
-	size := number()
-	end = at + int(min(size, uint64(len(n.data)-at)))
-	e.from, at = n.data[at:end:end], end
-	e.count = int64(number())
-	e.child = number()
-	if !valid {
-		t.c.Stage.Fail(kv.TextTorn)
-		return entry{}, len(n.data)
-	}
-	return e, at
+	t.c.Stage.Fail(kv.TextTorn)
+	return nil, 0, 0, len(data)
 }
 
 func (t *Tree) entries(n *node) (all []entry) {
@@ -98,7 +99,7 @@ func encode(entries []entry) (b []byte) {
 	return b
 }
 
-func nodeSub(id uint64) []byte { return binary.AppendUvarint([]byte{NodeRow}, id) }
+func nodeSub(id uint64) []byte { return binary.AppendUvarint(append(make([]byte, 0, 8), NodeRow), id) }
 
 func (t *Tree) newNode(data []byte) uint64 {
 	t.lastID++
@@ -136,7 +137,9 @@ func (t *Tree) Flush() {
 			t.root.data, child.data = child.data, nil
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(t.nodes)) {
+	ids := slices.AppendSeq(make([]uint64, 0, 8), maps.Keys(t.nodes))
+	slices.Sort(ids)
+	for _, id := range ids {
 		switch n := t.nodes[id]; {
 		case slices.Equal(n.data, n.stored):
 		case n.stored == nil:

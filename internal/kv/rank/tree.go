@@ -84,16 +84,20 @@ type step struct {
 func (t *Tree) descend(reached func(from []byte, before int64) bool) Leaf {
 	l := Leaf{path: make([]step, 0, 4)}
 	for n := &t.root; len(n.data) > 0; {
-		s := step{node: n}
-		for s.entry, s.end = t.entryAt(n, 0); s.end < len(n.data); {
-			next, end := t.entryAt(n, s.end)
-			if !reached(next.from, l.Before+s.count) {
-				l.To = next.from
+		from, count, child, end := t.fieldsAt(n.data, 0)
+		start := 0
+		for end < len(n.data) {
+			nextFrom, nextCount, nextChild, nextEnd := t.fieldsAt(n.data, end)
+			if !reached(nextFrom, l.Before+count) {
+				l.To = nextFrom
 				break
 			}
-			l.From, l.Before = next.from, l.Before+s.count
-			s.entry, s.start, s.end = next, s.end, end
+			l.From = nextFrom
+			l.Before += count
+			from, count, child = nextFrom, nextCount, nextChild
+			start, end = end, nextEnd
 		}
+		s := step{entry{from, count, child}, n, start, end}
 		if l.Count, l.path = s.count, append(l.path, s); s.child == 0 {
 			break
 		}

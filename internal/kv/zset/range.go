@@ -67,7 +67,7 @@ func (q rangeQuery) run(s *kv.Stage) kv.Reply {
 		kind, each = kv.Pairs, 2
 	}
 	length := func() int64 { return z.count(w) * int64(each) }
-	p := z.List(kv.Listing{Kind: kind, Most: min(w.limit, z.Len) / 2, Len: length, Fill: func(add func(kv.Reply)) { // Bytes has each member twice
+	p := z.List(kv.Listing{Kind: kind, Most: min(w.limit, z.Len) / 2, Len: length, Counted: q.kind == byRank, Fill: func(add func(kv.Reply)) { // Bytes has each member twice
 		z.visit(w, func(e scored) bool {
 			if add(s.Bulk(e.member)); q.withScores {
 				add(scoreReply(e.score))
