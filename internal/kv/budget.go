@@ -13,6 +13,9 @@ const (
 	lookupCost = 208
 	writeCost  = 208
 
+	// This replaces entryRead for the search of a collection that exceeds that; see BeginSearch.
+	searchRead = entryRead / 8
+
 	// A command reads and writes this much for free. Work in proportion to the arguments
 	// is bounded by the size of the entry, and is never deferred because of other commands.
 	freeBytes   = 16 << 10
@@ -87,6 +90,20 @@ func (b *Budget) Spend(bytes, rows int) bool {
 		return true
 	}
 	return b.pass()
+}
+
+// BeginSearch precedes a scan for an element that may be absent. Most are found near the start.
+// So if the whole collection exceeds the entry's budget or the read's room, the command gives up
+// early, since its next try must begin again.
+func (c *Collection) BeginSearch() {
+	s, whole := c.Stage, c.Bytes+c.Len*RowOverhead
+	if s.allowed.limits() && whole > int64(s.allowed) {
+		s.allowed = min(s.allowed, SmallRoom)
+	}
+	if s.Version >= version.ShortSearches && whole > entryRead {
+		s.most.read = min(s.most.read, freeShare(s.command())+searchRead)
+	}
+	s.uncheckedTo = 0
 }
 
 // cost returns what the command has used so far.

@@ -2,8 +2,11 @@ package kv
 
 import (
 	"bytes"
+	"fmt"
 	"reflect"
 	"testing"
+
+	"shardkv/internal/version"
 )
 
 // checkCuts ends a command after each row that it reads or writes, as a budget may. It must
@@ -59,5 +62,64 @@ func TestBudgetEndsCommandsAnywhere(t *testing.T) {
 			t.Fatal(line, err)
 		}
 		checkCuts(t, o, c)
+	}
+}
+
+// scanCounter counts the rows that scans of a view yield.
+type scanCounter struct {
+	View
+	rows int
+}
+
+func (v *scanCounter) Elements(db uint8, key []byte, header Value, r Range, fn func(sub, value []byte) bool) {
+	v.View.Elements(db, key, header, r, func(sub, value []byte) bool {
+		v.rows++
+		return fn(sub, value)
+	})
+}
+
+// If this fails, a search of a long list wastes a whole budget or room before it starts again,
+// or the logs of version 8 have another outcome.
+func TestSearchGivesUpEarly(t *testing.T) {
+	const size = 4096 - 8 - RowOverhead // each row counts 4 KiB
+	o := NewOverlay(nil)
+	for i := range 1100 {
+		runLine(t, o, "RPUSH long %0*d", size, i)
+		if i < 1000 {
+			runLine(t, o, "RPUSH fitting %0*d", size, i)
+		}
+	}
+	for _, tc := range []struct {
+		format   string
+		element  int
+		version  version.Cluster
+		room     Room
+		mostRows int
+		givesUp  bool
+	}{
+		{"LREM long 1 %0*d", 100, version.V9, 0, 101, false},
+		{"LREM long -1 %0*d", 1000, version.V9, 0, 100, false},
+		{"LREM long 1 %0*d", 1000, version.V9, 0, 140, true},
+		{"LREM long 1 %0*d", 1000, version.V8, 0, 1001, false},
+		{"LREM fitting 1 %0*d", 999, version.V9, 0, 1000, false},
+		{"LPOS long %0*d", 50, version.V9, MediumRoom, 51, false},
+		{"LPOS long %0*d", 400, version.V9, MediumRoom, 65, true},
+		{"LPOS long %0*d MAXLEN 500", 400, version.V9, MediumRoom, 401, false},
+		{"LPOS long %0*d", 1099, version.V9, FullRoom, 1100, false},
+	} {
+		c, err := Parse(bytes.Fields(fmt.Appendf(nil, tc.format, size, tc.element)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Room = tc.room
+		env, view := Env{Version: tc.version, Now: 1000}, &scanCounter{View: o}
+		if c.IsWrite() {
+			env.Budget = new(NewBudget(tc.version))
+		}
+		reply, _ := env.Exec(view, c)
+		gaveUp := reply.Code() == Deferred || reply.Exceeds(tc.room)
+		if gaveUp != tc.givesUp || !gaveUp && reply.Int == 0 || view.rows > tc.mostRows {
+			t.Errorf("%+v: %d rows, and the reply %d %q", tc, view.rows, reply.Int, reply.Data)
+		}
 	}
 }

@@ -41,6 +41,9 @@ type Spec struct {
 	Timeout  func(Command) (int64, bool) // see Command.Timeout
 	Waits    Wait                        // of a pop, and of a command with a Timeout
 
+	// Search returns a read whose reply is Nil only if the write would change nothing and answer 0.
+	Search func(Command) Command
+
 	// ExpiresAt returns the absolute expiry that the arguments name, or 0; see Clocks.
 	ExpiresAt func(*Stage) int64
 

@@ -73,5 +73,6 @@ const (
 	ParkedHints      = V9 // A closed shard visits the expired collections that it keeps every second.
 	ReplacedRecords  = V9 // The records of ONCE outlast a restore and a standby's new copy.
 	SeededUsers      = V9 // A user with `stored` is a user of the file.
+	ShortSearches    = V9 // LREM spends the whole budget of an entry on a list that is too long for it.
 	Terms            = V9 // No standby registers, and the catalog alone names the owner of a destination.
 )

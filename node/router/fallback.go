@@ -18,6 +18,7 @@ const (
 	answer        fallback = iota // not again: the last outcome is its reply
 	inBatch                       // on a lane, with other commands
 	alone                         // on a lane, after a pause, as a Large command that may exceed its entry's budget
+	bySearch                      // as a read, which answers a write that finds nothing to change; see kv.Spec.Search
 	inTransaction                 // by the coordinator, which queues for locks and has wider limits
 	inPages                       // from a view that the leader pins
 	inPieces                      // as several commands with some of its keys each; not atomically
@@ -93,6 +94,8 @@ func nextTry(s subject, last try, out outcome) try {
 		return try{inTransaction, overLimit, restart}
 	case !lanes.HandedBack(out.reply):
 		return afterReply(s, last, out.reply)
+	case last.way == bySearch:
+		return try{inBatch, overBudget, restart}
 	case last.way == alone && last.why == overBudget: // the leader runs another such command
 		return try{alone, overBudget, waiting}
 	case last.way == alone:
@@ -114,11 +117,11 @@ func afterHandBack(s subject, last try, out outcome) try {
 	case first && code == kv.Skipped:
 		return try{inBatch, skipped, progress}
 	case first: // other commands may have used up the budget
-		return try{inBatch, overBudget, progress}
+		return try{s.afterBudget(), overBudget, progress}
 	case code == kv.Skipped:
 		return try{inBatch, last.why, sameTime}
 	case last.why == skipped:
-		return try{inBatch, overBudget, sameTime}
+		return try{s.afterBudget(), overBudget, sameTime}
 	case out.alike >= sharedScans:
 		return try{inTransaction, overBudget, sameTime}
 	}
@@ -169,6 +172,15 @@ func (s subject) reread() try {
 		return try{inPages, largeReply, restart}
 	}
 	return try{inTransaction, largeReply, restart}
+}
+
+// afterBudget is the way of a command that has exceeded a budget for the first time. A search
+// holds up nobody, and runs on one replica. The record of ONCE needs the log.
+func (s subject) afterBudget() fallback {
+	if s.cmd.Op.Spec().Search != nil && s.cmd.Once == nil {
+		return bySearch
+	}
+	return inBatch
 }
 
 // large says whether the command is marked as Large when it is sent alone.

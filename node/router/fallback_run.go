@@ -167,6 +167,8 @@ func (f *settlement) run(i int, s subject, a try) outcome {
 	switch a.way {
 	case alone:
 		return outcome{reply: f.sendAlone(i, s)}
+	case bySearch:
+		return outcome{reply: f.search(i)}
 	case inBatch:
 		replies = f.send(cmds, f.shards[i])
 	case inTransaction:
@@ -195,6 +197,15 @@ func (f *settlement) send(cmds []kv.Command, id shard.ID) []kv.Reply {
 	replies := make([]kv.Reply, len(cmds))
 	f.c.send(cmds, slices.Repeat([]shard.ID{id}, len(cmds)), replies, lanes.Options{})
 	return replies
+}
+
+// search answers a command if its read finds nothing. After any other outcome, it is still handed back.
+func (f *settlement) search(i int) kv.Reply {
+	read := f.cmds[i].Op.Spec().Search(f.cmds[i])
+	if f.send([]kv.Command{read}, f.shards[i])[0].Kind == kv.Nil {
+		f.replies[i] = kv.IntReply(0)
+	}
+	return f.replies[i]
 }
 
 // sendAlone stores only a final reply, so that a command whose time runs out names its first obstacle.

@@ -65,7 +65,13 @@ func (s *scenario) write(_ int, a attempt) fate {
 }
 
 func (s *scenario) read(_ int, reads []group.Read) ([]group.ReadReply, error, bool) {
-	switch s.next("batch", len(reads)) {
+	way := "batch"
+	if reads[0].Command.Name() == "lpos" {
+		way = "search"
+	}
+	switch s.next(way, len(reads)) {
+	case "found":
+		return []group.ReadReply{{Reply: kv.IntReply(7)}}, nil, true
 	case "locked":
 		return []group.ReadReply{{Code: machine.Locked}}, nil, true
 	case "limit":
@@ -118,6 +124,12 @@ func TestFallbacks(t *testing.T) {
 		{"INCR a;INCR a;INCR a;INCR a", "deferred deferred oom ok", "batch4 batch4 txn alone alone alone alone", "1,2,3,4", 0},
 		{"INCR a", "deferred! deferred! locked!", "batch alone", "-TRYAGAIN", 12},
 
+		{"LREM a 1 x", "deferred ok", "batch search", "0", 0},
+		{"LREM a 1 x;INCR a", "deferred ok", "batch2 search batch", "0,1", 0},
+		{"LREM a 1 x", "skipped deferred ok", "batch batch search", "0", 0},
+		{"LREM a 1 x", "deferred found deferred ok", "batch search batch alone", "0", 0},
+		{"LREM a 1 x", "deferred locked locked ok", "batch search batch txn", "0", 0},
+
 		{"GET a", "limit ok", "batch txn", "nil", 0},
 		{"INCR a", "limit", "batch", "-ERR", 0},
 		{"GET a;GET b", "limit ok", "batch2 txn batch", "nil,nil", 0},
@@ -134,7 +146,7 @@ func TestFallbacks(t *testing.T) {
 				defer end(t, r)
 				r.txns = coordinator.New(testOrigin, func(context.Context) txn.Cluster { return s }, nil)
 				start := time.Now()
-				lines := strings.Split(strings.ReplaceAll(tc.pipeline, " ", " {tag}"), ";")
+				lines := strings.Split(strings.NewReplacer(" a", " {tag}a", " b", " {tag}b").Replace(tc.pipeline), ";")
 				expect(t, do(t, r.Conn(), lines...), strings.Split(tc.replies, ",")...)
 				if tc.timeouts > 0 {
 					s.ways = slices.Compact(s.ways)

@@ -10,6 +10,8 @@ import (
 	"shardkv/internal/version"
 )
 
+const opLPos = 113
+
 // Commands are those on lists. A blocking form runs as in MULTI; see kv.Command.Timeout.
 var Commands = []kv.Spec{
 	{Op: 100, Version: version.V2, Name: "lpush", Arity: -3, Flags: kv.FlagsGrow | kv.FlagFast | kv.FlagWakes, Keys: kv.OneKey, Run: push(kv.Left, true),
@@ -48,10 +50,11 @@ var Commands = []kv.Spec{
 		Event: kv.EventLInsert,
 		Doc:   kv.Doc{Group: "list", Since: "2.2.0", Syntax: "key BEFORE | AFTER pivot element", Summary: "Adds an element beside the first one equal to pivot."}},
 	{Op: 111, Version: version.V2, Name: "lrem", Arity: 4, Flags: kv.FlagWrite, Keys: kv.OneKey, Run: lrem, Weight: kv.WeighRewrite, Event: kv.EventLRem,
-		Doc: kv.Doc{Group: "list", Since: "1.0.0", Syntax: "key count element", Summary: "Removes count equal elements: from the tail if negative, all if 0."}},
+		Search: searchToRemove,
+		Doc:    kv.Doc{Group: "list", Since: "1.0.0", Syntax: "key count element", Summary: "Removes count equal elements: from the tail if negative, all if 0."}},
 	{Op: 112, Version: version.V2, Name: "ltrim", Arity: 4, Flags: kv.FlagWrite, Keys: kv.OneKey, Run: ltrim, Weight: kv.WeighRewrite,
 		Doc: kv.Doc{Group: "list", Since: "1.0.0", Syntax: "key start stop", Summary: "Keeps only the elements from start to stop."}},
-	{Op: 113, Version: version.V2, Name: "lpos", Arity: -3, Flags: kv.FlagReadOnly | kv.FlagPages, Keys: kv.OneKey, Run: lpos,
+	{Op: opLPos, Version: version.V2, Name: "lpos", Arity: -3, Flags: kv.FlagReadOnly | kv.FlagPages, Keys: kv.OneKey, Run: lpos,
 		Doc: kv.Doc{Group: "list", Since: "6.0.6", Syntax: "key element [RANK n] [COUNT n] [MAXLEN n]", Summary: "Finds the indexes of equal elements."}},
 	{Op: 114, Version: version.V2, Name: "lmove", Arity: 5, Flags: kv.FlagsGrow | kv.FlagWakes, Keys: kv.TwoKeys,
 		Run: lmove, Alone: kv.Command.IsWrite, Weight: kv.WeighRewrite,
@@ -234,7 +237,17 @@ func lrem(s *kv.Stage) kv.Reply {
 	count := max(s.Int(s.Args[1]), -math.MaxInt64)
 	s.Trims()
 	l := openList(s, s.Args[0])
+	l.BeginSearch()
 	return kv.IntReply(l.removeEqual(count < 0, cmp.Or(max(count, -count), l.Len), s.Args[2]))
+}
+
+// searchToRemove returns the LPOS that looks for the element of an LREM, from the same end.
+func searchToRemove(c kv.Command) kv.Command {
+	rank := int64(1)
+	if count, _ := kv.ParseInt(c.Args[1]); count < 0 {
+		rank = -1
+	}
+	return kv.Command{Op: opLPos, DB: c.DB, Args: [][]byte{c.Args[0], c.Args[2], []byte("RANK"), kv.IntText(rank)}}
 }
 
 func ltrim(s *kv.Stage) kv.Reply {
@@ -268,6 +281,9 @@ func lpos(s *kv.Stage) kv.Reply {
 		}
 	}
 	l := openList(s, s.Args[0])
+	if limit == 0 {
+		l.BeginSearch()
+	}
 	find := func(add func(kv.Reply)) {
 		skip, found := max(rank, -rank), int64(0)
 		l.indexes(rank < 0, cmp.Or(limit, math.MaxInt64), s.Args[1], func(index int64) bool {
