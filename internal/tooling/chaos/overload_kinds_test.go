@@ -67,7 +67,7 @@ func overloads() []overload {
 		{name: "scripts", clients: 200, send: same([]string{"EVAL", "local t = {} for i = 1, 40 do t[i] = redis.call('HGETALL', KEYS[1]) end return t", "1", "heavy"})},
 		{name: "scripts that compute", clients: 300, send: same([]string{"EVAL", "local x = 0 for i = 1, 50000 do x = x + i end", "0"})},
 		{name: "compressed payloads", clients: 200, writes: true, send: restoreCompressed},
-		{name: "slow writes", clients: 1, writes: true, send: same(times(60, "LREM", "long", "1", "none")...)},
+		{name: "slow writes", clients: 1, writes: true, send: same(times(60, "LINSERT", "long", "BEFORE", "none", "x")...)},
 		{name: "slow transactions", clients: 2, deaf: true, send: same(multi(times(20_000, "LPOS", "long", "none")...)...)},
 		{name: "clients that never read", clients: 200, deaf: true, send: same(slices.Concat(multi(times(100, "HGETALL", "heavy")...), times(100, "GET", "large"))...)},
 		{name: "transactions that never end", clients: 400, deaf: true, send: same(append([][]string{{"MULTI"}}, times(15, "SET", "never", value1MB)...)...)},

@@ -84,7 +84,9 @@ func TestLargeWritesLeaveOthersServed(t *testing.T) {
 		t.Logf("%d commands like %s took %v", len(steps), steps[0].line, time.Since(start))
 	}
 	none := step{"LREM {s}list 1 none", int64(0)}
+	noPivot := step{"LINSERT {s}list BEFORE none x", int64(-1)}
 	run(c.Nodes[0], slices.Repeat([]step{none}, 60)...)
+	run(c.Nodes[0], slices.Repeat([]step{noPivot}, 60)...)
 	run(c.Nodes[1], step{"LINSERT {s}list AFTER 299999 new", int64(300_001)}, step{"RPUSH {s}list last", int64(300_002)},
 		step{"LINDEX {s}list -2", "new"}, step{"LREM {s}list 1 new", int64(1)}, step{"RPOP {s}list", "last"}, step{"LLEN {s}list", int64(300_000)})
 	run(c.Nodes[2], step{"RENAME {s}wide {s}moved", "OK"}, step{"LPUSH {s}moved a", int64(9)}, step{"RENAME {s}moved {s}wide", "OK"},
@@ -97,7 +99,7 @@ func TestLargeWritesLeaveOthersServed(t *testing.T) {
 	run(c.Nodes[0], append(removals, step{"ZREMRANGEBYRANK {s}zset 0 24999", int64(25_000)}, step{"ZCARD {s}zset", int64(35_000)})...)
 	var clients sync.WaitGroup
 	for i := range 9 {
-		clients.Go(func() { run(c.Nodes[i%3], none) })
+		clients.Go(func() { run(c.Nodes[i%3], noPivot, none) })
 	}
 	clients.Wait()
 	replicasEqual(t, c.Nodes[0])

@@ -54,7 +54,7 @@ func (w *world) crowd(b machine.Batch) [][]byte {
 	if !w.crowded || b.Shard != ballastShard || b.Step != nil && b.Step.Kind != txn.Apply || w.chance(50) {
 		return nil
 	}
-	return [][]byte{w.ballast("COPY {queue}ballast {queue}copy"), w.ballast("LREM {queue}ballast 1 none"), w.ballast("LPOP {queue}none")}
+	return [][]byte{w.ballast("COPY {queue}ballast {queue}copy"), w.ballast("LINSERT {queue}ballast BEFORE none x"), w.ballast("LPOP {queue}none")}
 }
 
 // heavyWrites makes intents and scans that are beyond their free share.
