@@ -117,13 +117,16 @@ type pending struct {
 	db      uint8
 	Key     []byte
 	deleted bool
-	stored  Value                   // has the ID and Revision in the View; ID 0 = none of its elements count
-	source  *Source                 // in the place of stored
-	changes *btree.BTreeG[*Element] // nil until the first change
-	changed int                     // bytes in changes
+	stored  Value   // has the ID and Revision in the View; ID 0 = none of its elements count
+	source  *Source // in the place of stored
+	changes any     // see treeOf; nil until the first change
+	changed int     // bytes in changes
 	events  []Event
 	origin  uint64
 }
+
+// treeOf returns the changes. Were this type in a field or a method, Go would compile it again in each importer.
+func treeOf(p *pending) *btree.BTreeG[*Element] { return p.changes.(*btree.BTreeG[*Element]) }
 
 func (p *pending) size() int {
 	return Write{Key: p.Key, Value: p.Value, Events: p.events, Origin: p.origin}.Size() + p.changed
@@ -140,9 +143,9 @@ func (p *pending) change(e Element) {
 	var old *Element
 	var had bool
 	if e.Delete && p.stored.ID == 0 && p.source == nil {
-		old, had = p.changes.Delete(&e)
+		old, had = treeOf(p).Delete(&e)
 	} else {
-		old, had = p.changes.ReplaceOrInsert(&e)
+		old, had = treeOf(p).ReplaceOrInsert(&e)
 		p.changed += e.size()
 	}
 	if had {
@@ -161,8 +164,8 @@ func (p *pending) write() Write {
 		w.Value.Revision = p.stored.Revision
 	}
 	if p.changes != nil {
-		w.Elements = make([]Element, 0, p.changes.Len())
-		p.changes.Ascend(func(e *Element) bool {
+		w.Elements = make([]Element, 0, treeOf(p).Len())
+		treeOf(p).Ascend(func(e *Element) bool {
 			w.Elements = append(w.Elements, *e)
 			return true
 		})
@@ -172,7 +175,7 @@ func (p *pending) write() Write {
 
 func (p *pending) element(base View, sub []byte) ([]byte, bool) {
 	if p.changes != nil {
-		if e, ok := p.changes.Get(&Element{Sub: sub}); ok {
+		if e, ok := treeOf(p).Get(&Element{Sub: sub}); ok {
 			return e.Value, !e.Delete
 		}
 	}
@@ -231,11 +234,11 @@ func (p *pending) first(r Range) Element {
 	switch {
 	case p.changes == nil:
 	case !r.Reverse:
-		p.changes.AscendGreaterOrEqual(&Element{Sub: r.From}, take)
+		treeOf(p).AscendGreaterOrEqual(&Element{Sub: r.From}, take)
 	case len(r.To) == 0:
-		p.changes.Descend(take)
+		treeOf(p).Descend(take)
 	default:
-		p.changes.DescendLessOrEqual(&Element{Sub: r.To}, take)
+		treeOf(p).DescendLessOrEqual(&Element{Sub: r.To}, take)
 	}
 	if found == nil || !r.Contains(found.Sub) {
 		return Element{}
