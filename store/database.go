@@ -45,6 +45,7 @@ type database struct {
 	owed   atomic.Int64 // bytes of rows that the next Reclaim gives back
 	erased atomic.Int64 // bytes of rows in tables that batches have deleted, and that are not among those
 	burst  deletionBurst
+	looked activity         // at the last call of Shrink
 	space  spaceSample      // only the writer uses it
 	writes []memtable.Write // the writer's last batch, whose memory the next one reuses
 }

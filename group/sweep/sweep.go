@@ -94,10 +94,13 @@ func (s *Sweeper) Run(ctx context.Context) {
 }
 
 // reclaimUntil gives bytes back, at once and then from time to time, until the next change or
-// a move.
+// a move. It also has idle tables shrunk.
 func (s *Sweeper) reclaimUntil(ctx context.Context, moved <-chan struct{}) error {
 	for {
 		if err := s.Store.Reclaim(ctx, s.Replica.Short()); err != nil || s.departing() {
+			return err
+		}
+		if err := s.Store.Shrink(ctx); err != nil {
 			return err
 		}
 		if wake.Await(ctx, moved, reclaimEvery+rand.N(MinDelay)) {

@@ -25,6 +25,7 @@ type compaction struct {
 	upper, lower []*sstable.Table // the inputs from those levels
 	bottommost   bool             // no level below has rows in the range, so tombstones can go
 	routine      bool             // nobody waits for its space: it pauses longer and recycles its inputs
+	shrink       *pacer           // nil unless it rewrites idle tables
 }
 
 func (c *compaction) inputs() []*sstable.Table { return slices.Concat(c.upper, c.lower) }
@@ -40,9 +41,10 @@ func (c *compaction) grandparents() []*sstable.Table {
 }
 
 // codec returns that of the outputs. Zstd is smaller but slower, so it is for a
-// bottom level that not every compaction of level 0 rewrites.
+// bottom level that not every compaction of level 0 rewrites, and for idle tables.
+// A few new rows do not undo it, or those tables would be shrunk again and again.
 func (c *compaction) codec() sstable.Codec {
-	if c.from > 0 && c.to == c.tree.bottom() {
+	if c.from > 0 && c.to == c.tree.bottom() || c.shrink != nil || nearlyAllZstd(c.inputs()) {
 		return c.tree.codec(sstable.Zstd)
 	}
 	return c.tree.codec(sstable.Snappy)
@@ -58,8 +60,9 @@ func (c *compaction) throttle() func(worked time.Duration) {
 func (c *compaction) run() error {
 	t := c.tree
 	out := &output{tree: t, codec: c.codec(), throttle: c.throttle(), splitter: splitter{grandparents: c.grandparents(), inputs: c.inputs()}}
+	out.shrink = c.shrink
 	if err := t.conf.Latch.Guard(func() error { return c.merge(out) }); err != nil {
-		if err = errors.Join(err, out.abort()); errors.Is(err, fault.ErrFull) {
+		if err = errors.Join(err, out.abort()); errors.Is(err, fault.ErrFull) || errors.Is(err, errYield) {
 			return err
 		}
 		return t.writeFailed(err)

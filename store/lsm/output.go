@@ -17,6 +17,7 @@ type output struct {
 	tree     *Tree
 	codec    sstable.Codec
 	throttle func(worked time.Duration)
+	shrink   *pacer // replaces throttle unless it is nil
 	splitter splitter
 	builder  *sstable.Builder // nil between two tables
 	last     []byte           // the row added last
@@ -33,6 +34,9 @@ func (o *output) add(e sstable.Entry, stale bool) error {
 	}
 	if o.builder == nil {
 		o.builder = o.tree.files.NewBuilder(o.codec, cmp.Or(o.expect, TableBytes/2), o.afterStep)
+		if o.shrink != nil {
+			o.builder.CompressHarder()
+		}
 	}
 	o.last = append(o.last[:0], e.Row()...)
 	return markTransient(o.builder.Add(e, stale))
@@ -40,7 +44,11 @@ func (o *output) add(e sstable.Entry, stale bool) error {
 
 // afterStep pauses, and returns an error if no more may be written.
 func (o *output) afterStep(worked time.Duration) error {
-	o.throttle(worked)
+	if o.shrink == nil {
+		o.throttle(worked)
+	} else if !o.shrink.pause() {
+		return errYield
+	}
 	return errors.Join(o.tree.conf.Latch.Err(), fault.CheckSpace(o.tree.conf.Dir, SpaceMargin/2))
 }
 

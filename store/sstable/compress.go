@@ -54,11 +54,18 @@ type compressor struct {
 func newCompressor(codec Codec) compressor {
 	c := compressor{codec: codec}
 	if codec == Zstd {
-		c.zstd, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-			zstd.WithEncoderCRC(false), zstd.WithWindowSize(maxZstdLiteral))
+		c.setLevel(zstd.SpeedFastest)
 	}
 	return c
 }
+
+func (c *compressor) setLevel(level zstd.EncoderLevel) {
+	c.zstd, _ = zstd.NewWriter(nil, zstd.WithEncoderLevel(level), zstd.WithEncoderConcurrency(1),
+		zstd.WithEncoderCRC(false), zstd.WithWindowSize(maxZstdLiteral))
+}
+
+// CompressHarder makes a zstd table smaller, in about twice the time. Reading it costs the same.
+func (b *Builder) CompressHarder() { b.compressor.setLevel(zstd.SpeedBetterCompression) }
 
 // blockLimit bounds the entries of the next block. Each zstd block has its own
 // entropy tables, which cost too much time and space in a small one.

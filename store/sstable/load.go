@@ -58,6 +58,7 @@ func (l *loader) load(r *reader, i int, keep bool) (block, error) {
 		return block{}, r.bad(fmt.Errorf("block %d: %w", i, err))
 	}
 	if keep && compressed && r.compressed {
+		r.table.decoded.Add(1)
 		l.cache.offer(id, b)
 	}
 	return b, nil

@@ -23,6 +23,8 @@ type Table struct {
 	refs  atomic.Int32
 	stale uint32
 
+	decoded atomic.Int64 // blocks that lookups and short scans have decompressed
+
 	prefixes atomic.Pointer[y.Filter] // optional; see Prefixes
 }
 
@@ -80,6 +82,9 @@ func readEnds(mapped *z.MmapFile, codec Codec) (t *Table, err error) {
 // StaleDataSize returns the bytes of stale entries. Unlike Badger's method it does
 // not read the mapping, so it is safe outside fault.Latch.Guard.
 func (t *Table) StaleDataSize() uint32 { return t.stale }
+
+// TakeDecoded returns how many blocks lookups and short scans have decompressed since the last call.
+func (t *Table) TakeDecoded() int64 { return t.decoded.Swap(0) }
 
 // IncrRef adds a reference.
 func (t *Table) IncrRef() { t.refs.Add(1) }

@@ -100,7 +100,8 @@ func (s *scene) compare(ctx context.Context, subjects []subject) error {
 	hot.Duration /= warmRounds
 	steps := []step{
 		{"records written a second, by Kvrocks without syncs", 1, func(sub subject) (float64, error) { return sub.fill(ctx, all) }},
-		{"bytes of tables", 1, subject.evict},
+		{"bytes of tables for a record", 1, func(sub subject) (float64, error) { return sub.recordSize(ctx, all, 0) }},
+		{"the same after an idle minute", 1, func(sub subject) (float64, error) { return sub.recordSize(ctx, all, time.Minute) }},
 		{"cold GETs a second", coldRounds, func(sub subject) (float64, error) { return sub.readCold(ctx, all) }},
 		{"keys of a cold SCAN a second", coldRounds, func(sub subject) (float64, error) { return sub.scanCold(s.measure / coldRounds) }},
 		{"pipelined GETs a second while warming up", 1, func(sub subject) (float64, error) { return sub.warmUp(ctx, hot) }},
@@ -171,6 +172,15 @@ func (sub subject) evict() (tables float64, err error) {
 		}))
 	}
 	return tables / float64(len(sub.dirs)), err
+}
+
+// recordSize returns the bytes of tables for a record, after a time without clients.
+func (sub subject) recordSize(ctx context.Context, sp load.Spec, idle time.Duration) (float64, error) {
+	if err := pause(ctx, idle); err != nil {
+		return 0, err
+	}
+	tables, err := sub.evict()
+	return tables / float64(sp.Keys), err
 }
 
 // readCold returns the GETs a second from evicted files.
