@@ -9,6 +9,7 @@ import (
 
 	"shardkv/group"
 	"shardkv/internal/shard"
+	"shardkv/internal/version"
 	"shardkv/node/local/reach"
 	"shardkv/node/messaging/pubsub"
 	"shardkv/node/redis/sentinel"
@@ -36,7 +37,13 @@ func (n *Node) openSentinel(context.Context) error {
 		Net:  n.trans, Others: n.otherSentinels, Switched: n.logSwitch, Leader: n.onlyLeader,
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
 		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) && !n.isClosed() },
-		Evict:  n.evictClients,
+		Evict:  n.evictClients, OneGroup: n.hasOneGroup, Usage: n.usageMeter(), Version: n.trans.Version,
+		HoldWrites: func(ctx context.Context, of func(netip.Addr) bool) []netip.Addr {
+			if !n.started.Load() {
+				return nil
+			}
+			return n.redis.Clients().HoldWrites(ctx, of)
+		},
 	})
 	return nil
 }
@@ -138,8 +145,11 @@ func (n *Node) votesInGroup(node string) bool {
 
 func (n *Node) spreadsClients() bool {
 	wanted := n.reloaded.Load().applied.Client.SentinelSpread
-	return wanted && len(n.peers.Table().Config.Groups) > 1
+	groups := len(n.peers.Table().Config.Groups)
+	return wanted && (groups > 1 || groups == 1 && n.trans.Version() >= version.HeldMoves)
 }
+
+func (n *Node) hasOneGroup() bool { return len(n.peers.Table().Config.Groups) == 1 }
 
 func (n *Node) clientWarnings() []string {
 	if !n.started.Load() {

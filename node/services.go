@@ -169,6 +169,9 @@ func (c cluster) Status(ctx context.Context) api.Status {
 	s.Caches = caches
 	s.Feeds = feeds
 	s.Warnings = slices.Concat(warnings, cacheWarnings, c.n.userWarnings(s.Members), s.Warnings)
+	if c.n.started.Load() {
+		s.SentinelMasters = c.n.sentinel.Masters()
+	}
 	return s
 }
 

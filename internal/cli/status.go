@@ -109,6 +109,11 @@ func statusText(s api.Status, now time.Time) string {
 	if last, err := time.Parse(time.RFC3339, s.LastBackup); err == nil {
 		fmt.Fprintf(&b, "last backup %s, %s ago\n", s.LastBackup, timespan.Format(max(now.Sub(last), 0).Truncate(time.Second)))
 	}
+	if masters := s.SentinelMasters; len(masters) == 1 {
+		fmt.Fprintf(&b, "Sentinel clients use %s\n", masters[0])
+	} else if len(masters) > 1 {
+		fmt.Fprintf(&b, "Sentinel clients are spread over %s\n", strings.Join(masters, ", "))
+	}
 	b.WriteString("\nCTRLER\n" + raftText(s.Ctrler))
 	b.WriteString("\nGROUPS\n" + groupsText(s.Groups))
 	b.WriteString("\nMEMBERS\n" + membersText(s.Members))

@@ -66,6 +66,7 @@ const (
 	Feeds            = V9 // No feed can be created.
 	FilledSets       = V9 // ZUNIONSTORE and its like put members into the rank tree one by one.
 	GuardedRestores  = V9 // Clients can write during a restore.
+	HeldMoves        = V9 // Sentinel clients move with writes in flight, and those of one group are never spread.
 	LinkProbes       = V9 // A leader does not notice that large packets are lost, and sends no optional snapshot.
 	LogConflicts     = V9 // Replicas do not introduce themselves with the history of their logs.
 	Machines         = V9 // The planner does not know which nodes share a machine.

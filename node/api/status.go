@@ -26,6 +26,8 @@ type Status struct {
 	Caches []adminapi.Cache `json:"caches,omitempty"`
 	Feeds  []adminapi.Feed  `json:"feeds,omitempty"`
 
+	SentinelMasters []string `json:"sentinel_masters,omitempty"` // the nodes that Sentinel clients are sent to; none until one has asked
+
 	LastBackup string `json:"last_backup"` // of the newest whole backup or restore point, in RFC 3339; "" if none is known
 
 	Standby *standby.Status `json:"standby,omitempty"` // nil unless the cluster is closed to clients

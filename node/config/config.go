@@ -173,7 +173,7 @@ type Client struct {
 	Standalone  bool          // refuse CLUSTER, as a single Redis does
 
 	StrictCluster  bool // a cluster client that asks every master gets each key once
-	SentinelSpread bool // with several groups, each address of Sentinel clients gets a master of its own
+	SentinelSpread bool // with several groups or a busy leader, Sentinel clients get masters by their addresses
 
 	OnceWindow time.Duration // how long ONCE remembers a command; 0 = 10 minutes
 

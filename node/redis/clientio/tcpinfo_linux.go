@@ -46,6 +46,12 @@ func waitBeforeClose(raw syscall.RawConn, earlier input) time.Duration {
 	return max(sinceInput-sinceClose, 0)
 }
 
+// inputEnded says whether the client's close has reached this host, whatever input lies before it.
+func inputEnded(raw syscall.RawConn) bool {
+	state := tcpInfo(raw).State
+	return state == unix.BPF_TCP_CLOSE_WAIT || state == unix.BPF_TCP_CLOSE
+}
+
 func inputOf(raw syscall.RawConn) input {
 	info := tcpInfo(raw)
 	return input{bytes: info.Bytes_received, at: time.Now().Add(-milliseconds(info.Last_data_recv))}

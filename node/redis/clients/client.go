@@ -50,6 +50,7 @@ type Client struct {
 	Monitoring atomic.Bool
 	RESP3      atomic.Bool
 	NoTouch    atomic.Bool
+	Writing    atomic.Bool                             // it has begun a write, and may not have all replies of that request yet
 	Blocked    atomic.Pointer[context.CancelCauseFunc] // ends the wait
 	Subscriber atomic.Pointer[pubsub.Subscriber]
 	Tracker    atomic.Pointer[tracking.Client] // nil until the connection is served
@@ -189,6 +190,7 @@ type Registry struct {
 	Blocked  atomic.Int64 // clients that wait for data
 
 	idle idleCheck
+	hold atomic.Pointer[Hold]
 
 	mu   sync.Mutex
 	base int64 // of the IDs

@@ -94,7 +94,7 @@ func (c *conn) serve() (err error) {
 		c.pushes.endBatch()
 		c.io.EndBatch()
 		c.session.endBatch()
-		err = c.io.Flush()
+		err = c.sendReplies()
 		c.pushes.resume()
 		requests = emptied(requests)
 	}

@@ -104,7 +104,7 @@ func (p *pipeline) add(q *resp.Request) {
 	switch {
 	case err != nil:
 		p.reject(cmd, err)
-	case p.mustDisconnect(cmd, q.Args):
+	case p.mustDisconnect(cmd, q.Args), !c.admitWrite(cmd):
 		c.quit = true
 	case c.multi.open && !cmd.Flags.Has(kv.FlagEndsMulti):
 		if err := c.multi.enqueue(c.checker, cmd, q.Args); err != nil {

@@ -34,6 +34,7 @@ func (s *commandStats) add(calls int, each time.Duration) {
 type Stats struct {
 	commands map[string]*commandStats // by full name
 	received atomic.Int64
+	queueing atomic.Int64 // scripts and blocking pops
 	errors   atomic.Int64
 	byCode   errorStats
 	writes   [kv.Databases + 1]writeCounts // by the product's number of the database
@@ -70,6 +71,12 @@ func (s *Stats) section() Section {
 
 // Received counts commands that were read.
 func (s *Stats) Received(n int) { s.received.Add(int64(n)) }
+
+// Queueing counts a script or a blocking pop among them.
+func (s *Stats) Queueing() { s.queueing.Add(1) }
+
+// Commands returns those two counts.
+func (s *Stats) Commands() (received, queueing int64) { return s.received.Load(), s.queueing.Load() }
 
 // ProtocolError counts a connection that sent malformed input.
 func (s *Stats) ProtocolError() { s.metrics.Broken.Inc() }

@@ -14,7 +14,7 @@
 //     If none does, as when the master's disk is slow, the master names the leader instead.
 //   - A node that is about to stop names its successors itself, while its port is still open.
 //
-// With several groups, the register also has shares: the addresses of
+// With several groups, or while the only leader is busy, the register also has shares: the addresses of
 // clients hash to buckets, and each bucket has a voter as the master of its clients. The register's
 // master then keeps the shares, and raises the epoch with each change.
 //
@@ -23,4 +23,6 @@
 //   - Whoever chooses a successor does the same with the old master's buckets, in the same epoch.
 //   - A node that joins or returns gets buckets once the shares have been uneven for ten minutes.
 //     A hash over the live nodes would move clients each time that a node comes back.
+//   - With one group, package demand decides from the load of all nodes whether there are shares.
+//   - Before clients leave a node that serves, all nodes hold their writes, so that none is repeated elsewhere.
 package sentinel

@@ -14,7 +14,9 @@ import (
 
 	"shardkv/internal/base/wake"
 	"shardkv/internal/transport"
+	"shardkv/internal/version"
 	"shardkv/node/peers/peercall"
+	"shardkv/node/redis/sentinel/demand"
 )
 
 const (
@@ -49,7 +51,7 @@ type Master struct {
 	Epoch uint64 `json:"epoch"`
 }
 
-// Config connects a Service to its node. No function may block.
+// Config connects a Service to its node. No function but HoldWrites may block.
 type Config struct {
 	Self   Node
 	Names  []string // by which clients know the master
@@ -60,8 +62,12 @@ type Config struct {
 	Leader func() string
 	// Votes says whether the node with this id is a voter of a group. Others have to forward every command.
 	Votes func(id string) bool
-	// Spreads says whether this node wants clients spread.
-	Spreads func() bool
+	// Spreads says whether this node lets clients be spread. With OneGroup that also takes a busy master.
+	Spreads, OneGroup func() bool
+	Usage             func() demand.Usage
+	Version           func() version.Cluster
+	// HoldWrites keeps some clients from starting writes until ctx ends. It returns those that have not finished earlier ones in time.
+	HoldWrites func(ctx context.Context, of func(client netip.Addr) bool) (writing []netip.Addr)
 	// Publish sends an event to some of this node's subscribers. Every other node tells its own.
 	Publish func(channel, payload string, to func(client netip.Addr) bool)
 	// Switched is told whenever clients are sent from one address to another, in order.
@@ -78,8 +84,9 @@ type Service struct {
 	electing singleflight.Group
 	resigned atomic.Bool // see HandOver
 
-	// Only Run uses these, while this node is the master.
-	outranked time.Time // since when another node would be a better master
+	// Only Run uses these.
+	usage     demand.Usage
+	outranked time.Time // since when another node would be a better master than this one
 	imbalance imbalance
 
 	mu        sync.Mutex
@@ -93,6 +100,9 @@ type Service struct {
 	events    events
 	pollers   map[netip.Addr]poller
 	pollerSet pollerSet // computed from pollers; it is replaced, never changed
+	load      demand.Load
+	decision  demand.Decision
+	release   func() // ends the last hold
 }
 
 // message is both request and answer.
@@ -108,12 +118,18 @@ type message struct {
 	Heard    []Node `json:"heard,omitempty"`    // in its answer: those of them that serve
 
 	Pollers pollerSet `json:"pollers,omitempty"`
+
+	Load     demand.Load `json:"load,omitzero"`
+	Capacity float64     `json:"capacity,omitempty"` // see demand.Decision
+	Hold     []byte      `json:"hold,omitempty"`     // in a request: the buckets that are about to move
+	Unsafe   []byte      `json:"unsafe,omitempty"`   // in its answer: those of them that may have a write in flight
 }
 
 // New returns a Service that answers other nodes. Run does the rest.
 func New(c Config) *Service {
 	s := &Service{cfg: c, events: events{names: c.Names, publish: c.Publish}, masters: new(masters), sightings: map[string]sighting{}}
 	s.pollers = map[netip.Addr]poller{}
+	s.release = func() {}
 	exchangeCall.Handle(c.Net, s.serve)
 	return s
 }
@@ -126,6 +142,9 @@ func (s *Service) serve(ctx context.Context, _ string, m message) (message, erro
 	}
 	answer := s.message()
 	answer.Heard = heard
+	if len(m.Hold) > 0 {
+		answer.Unsafe = s.hold(m.Hold)
+	}
 	return answer, nil
 }
 
@@ -159,6 +178,18 @@ func (s *Service) Serving() string {
 	return ""
 }
 
+// Masters returns the names of the nodes that clients are sent to, in order. It makes no choice.
+func (s *Service) Masters() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.master.Epoch > 0 {
+		for _, n := range s.masters.shares().nodes() {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
 // Run watches the master until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	var served bool
@@ -179,6 +210,9 @@ func (s *Service) Run(ctx context.Context) {
 		s.refreshPollers()
 		s.probe(ctx, turn)
 		s.abdicate(ctx)
+		if turn%int(time.Second/probeEvery) == 0 {
+			s.weighLoad()
+		}
 		s.tendShares(ctx)
 		s.announce()
 	}
@@ -247,11 +281,14 @@ func (s *Service) message() message {
 	m.Master = s.master
 	m.Shares = s.shares
 	m.Pollers = s.pollerSet
+	m.Load = s.load
+	m.Capacity = s.decision.Capacity
 	m.Vouches = time.Since(s.heard) < vouchFor
 	return m
 }
 
 func (s *Service) receive(m message) {
+	s.followDecision(m)
 	s.adopt(m.Master, m.Shares)
 	s.sight(m.sighting())
 	s.mu.Lock()
@@ -287,6 +324,7 @@ func (s *Service) adopt(m Master, next shares) {
 	s.wasMaster = s.wasMaster || slices.ContainsFunc(s.masters[:], func(n Node) bool { return n.ID == s.cfg.Self.ID })
 	if old.Epoch > 0 {
 		s.reportSwitches(before)
+		time.AfterFunc(leaveWithin, s.release)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"shardkv/internal/tooling/testsize"
 	"shardkv/internal/transport"
+	"shardkv/node/redis/sentinel/demand"
 )
 
 // notice is how long a node takes to notice that another has fallen silent.
@@ -29,7 +30,12 @@ type world struct {
 	calls  int
 	leader string
 	spread bool
-	spares []string // ids of the hosts that vote in no group
+	// With oneGroup, each client asks so much of a core of its master, in 100 commands a second.
+	oneGroup  bool
+	perClient float64
+	old       bool         // the cluster is at version 8
+	writing   []netip.Addr // clients that never finish their write
+	spares    []string     // ids of the hosts that vote in no group
 }
 
 type host struct {
@@ -44,6 +50,8 @@ type host struct {
 	switches, evicted int
 	declines          bool // its file turns spreading off
 	published         []event
+	used              demand.Usage
+	holds             []heldWrites
 }
 
 func simulate(t *testing.T, size int, run func(w *world)) {
@@ -83,6 +91,11 @@ func (h *host) start() {
 			h.w.locked(func() { spreads = h.w.spread && !h.declines })
 			return spreads
 		},
+		OneGroup: func() (one bool) {
+			h.w.locked(func() { one = h.w.oneGroup })
+			return one
+		},
+		Usage: h.usage, Version: h.w.version, HoldWrites: h.holdWrites,
 		Leader: func() (id string) {
 			h.w.locked(func() { id = h.w.leader })
 			return id

@@ -93,14 +93,17 @@ func (s shares) fill(successors []Node) shares {
 		slices.Sort(held[successor])
 		free = free[gains[successor]:]
 	}
-	var filled shares
+	return sharesOf(held)
+}
+
+func sharesOf(held map[Node][]byte) (s shares) {
 	for node, own := range held {
 		if len(own) > 0 {
-			filled = append(filled, share{node, own})
+			s = append(s, share{node, own})
 		}
 	}
-	slices.SortFunc(filled, func(a, b share) int { return compareNodes(a.Node, b.Node) })
-	return filled
+	slices.SortFunc(s, func(a, b share) int { return compareNodes(a.Node, b.Node) })
+	return s
 }
 
 func (s shares) freeBuckets() (free []byte) {
@@ -127,4 +130,12 @@ func (s shares) masters(fallback Node) *masters {
 		}
 	}
 	return &m
+}
+
+func (m *masters) shares() shares {
+	held := map[Node][]byte{}
+	for bucket, node := range m {
+		held[node] = append(held[node], byte(bucket))
+	}
+	return sharesOf(held)
 }

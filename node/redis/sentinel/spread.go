@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"shardkv/node/redis/sentinel/demand"
 )
 
 const (
@@ -12,6 +14,8 @@ const (
 	// settleAfter is how long the voters stay the same before spreading begins or ends.
 	// New groups form within seconds of each other, and all their hosts should get a share.
 	settleAfter = 5 * time.Second
+	// retryAfter is the time until a move that has left some buckets behind is tried again.
+	retryAfter = time.Minute
 	// witnessTimeout lets a witness answer before the master's call times out.
 	witnessTimeout = callTimeout / 2
 )
@@ -21,6 +25,7 @@ type sighting struct {
 	node            Node
 	serves, spreads bool
 	pollers         pollerSet
+	load            demand.Load
 	at              time.Time
 }
 
@@ -29,10 +34,12 @@ type imbalance struct {
 	since       time.Time // zero while there is none
 	wanted      []Node
 	wantedSince time.Time
+	retryAt     time.Time // zero unless the last move was incomplete
 }
 
 // due says whether the shares should now be evened out over wanted, or ended if that is empty.
-func (b *imbalance) due(now time.Time, current shares, wanted []Node) bool {
+// A beginning or an end that the load decides has waited already.
+func (b *imbalance) due(now time.Time, current shares, wanted []Node, byLoad bool) bool {
 	if current.compare(current.even(wanted)) == 0 {
 		*b = imbalance{}
 		return false
@@ -44,8 +51,11 @@ func (b *imbalance) due(now time.Time, current shares, wanted []Node) bool {
 	if b.since.IsZero() {
 		b.since = now
 	}
+	if !b.retryAt.IsZero() {
+		return now.After(b.retryAt)
+	}
 	if len(current) == 0 || len(wanted) == 0 {
-		return now.Sub(b.wantedSince) >= settleAfter
+		return byLoad || now.Sub(b.wantedSince) >= settleAfter
 	}
 	return now.Sub(b.since) >= evenAfter
 }
@@ -58,15 +68,27 @@ func (s *Service) tendShares(ctx context.Context) {
 		return
 	}
 	lost, sure := s.findLost(ctx, own.Shares.nodes())
-	voters, wanted := s.candidates(lost)
+	voters, allowed := s.candidates(lost)
+	wanted := s.wanted(own, voters, allowed)
+	byLoad := allowed && s.cfg.OneGroup()
 	switch {
 	case !sure:
 	case len(lost) > 0:
 		s.amend(ctx, own, own.Shares.without(lost, voters))
-	case s.imbalance.due(time.Now(), own.Shares, wanted):
+	case !s.imbalance.due(time.Now(), own.Shares, wanted, byLoad):
+	case s.move(ctx, own, own.Shares.even(wanted), byLoad):
 		s.imbalance = imbalance{}
-		s.amend(ctx, own, own.Shares.even(wanted))
+	default:
+		s.imbalance.retryAt = time.Now().Add(retryAfter)
 	}
+}
+
+// wanted returns the nodes that should have shares.
+func (s *Service) wanted(own message, voters []Node, allowed bool) []Node {
+	if !allowed || s.cfg.OneGroup() && own.Capacity == 0 {
+		return nil
+	}
+	return voters
 }
 
 // amend replaces the shares and tells the other nodes. It does nothing if the register has
@@ -125,35 +147,32 @@ func (s *Service) witness(ctx context.Context, suspects []Node) (serving []Node)
 	return serving
 }
 
-// candidates returns the voters that serve and are not lost, ordered by name. wanted is the nodes
-// that should have shares: the same voters, or none if any serving node has spreading turned off.
-func (s *Service) candidates(lost []Node) (voters, wanted []Node) {
+// candidates returns the voters that serve and are not lost, ordered by name.
+// allowed is false if any serving node has spreading turned off.
+func (s *Service) candidates(lost []Node) (voters []Node, allowed bool) {
 	s.sight(s.message().sighting())
-	spread := true
+	allowed = true
 	for _, seen := range s.recentSightings() {
 		if !seen.serves || slices.Contains(lost, seen.node) {
 			continue
 		}
-		spread = spread && seen.spreads
+		allowed = allowed && seen.spreads
 		if s.cfg.Votes(seen.node.ID) {
 			voters = append(voters, seen.node)
 		}
 	}
 	slices.SortFunc(voters, compareNodes)
-	if !spread {
-		return voters, nil
-	}
-	return voters, voters
+	return voters, allowed
 }
 
 // sharesAfter returns the shares for the epoch in which the master is replaced. own is this node's
 // state before that. The old master loses its buckets in the same epoch, so no client is switched twice.
 func (s *Service) sharesAfter(own message) shares {
 	lost := []Node{own.Master.Node}
-	voters, wanted := s.candidates(lost)
+	voters, allowed := s.candidates(lost)
 	switch {
 	case own.Master.Epoch == 0:
-		return own.Shares.even(wanted)
+		return own.Shares.even(s.wanted(own, voters, allowed))
 	case len(own.Shares) == 0:
 		return nil
 	}
@@ -161,7 +180,7 @@ func (s *Service) sharesAfter(own message) shares {
 }
 
 func (m message) sighting() sighting {
-	return sighting{node: m.From, serves: m.Serves, spreads: m.Spreads, pollers: m.Pollers}
+	return sighting{node: m.From, serves: m.Serves, spreads: m.Spreads, pollers: m.Pollers, load: m.Load}
 }
 
 func (s *Service) sight(seen sighting) {

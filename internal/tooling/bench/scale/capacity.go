@@ -16,6 +16,9 @@ import (
 // sentinelSample is how many clients show how evenly Sentinel spreads them.
 const sentinelSample = 60
 
+// spreadTime is ample for Sentinel to spread the clients of a busy leader.
+const spreadTime = 8 * time.Second
+
 // cell is the measurement of a workload from one kind of clients on one number of hosts.
 type cell struct {
 	run, hosts     int
@@ -130,6 +133,13 @@ func measureClusters(ctx context.Context, clusters []*harness.Cluster, p plan) (
 
 // measureInTurns alternates between the clusters, so that a change in the machine's speed meets them alike.
 func measureInTurns(ctx context.Context, clusters []*harness.Cluster, p plan, w workload, kind string) (cells []cell, err error) {
+	for _, c := range clusters {
+		if kind == sentinel && len(c.Nodes) == baseHosts {
+			if err := letSpread(ctx, c, p, w); err != nil {
+				return nil, errors.Join(err, allRunning(c))
+			}
+		}
+	}
 	turns := make([][]cell, len(clusters))
 	for range p.turns {
 		for i, c := range clusters {
@@ -145,6 +155,20 @@ func measureInTurns(ctx context.Context, clusters []*harness.Cluster, p plan, w 
 		cells = append(cells, meanOf(ofCluster))
 	}
 	return cells, nil
+}
+
+// letSpread runs an unmeasured turn, since clients ask Sentinel for their masters only before a turn.
+func letSpread(ctx context.Context, c *harness.Cluster, p plan, w workload) error {
+	p.warmup = spreadTime
+	p.duration = time.Second
+	if _, err := measureCell(ctx, c, p, w, sentinel); err != nil {
+		return err
+	}
+	most, err := mostAtOneMaster(c, sentinelSample)
+	if err == nil {
+		fmt.Fprintf(os.Stderr, "scale: under %s, one node gets %d of %d Sentinel clients\n", w.name, most, sentinelSample)
+	}
+	return err
 }
 
 func meanOf(turns []cell) cell {

@@ -149,6 +149,9 @@ func startRelease(ctx context.Context, c *harness.Cluster, release string) error
 	for _, n := range c.Nodes {
 		n.Bin = program
 		n.Extra = patientClients
+		if len(c.Nodes) == baseHosts { // Whether its clients are spread would depend on the machine's load.
+			n.Extra += "sentinel_spread = false\n"
+		}
 		if n.Running() {
 			stops.Go(func() error {
 				_, err := n.Stop()
