@@ -1,23 +1,41 @@
 package redis
 
 import (
+	"bufio"
 	"context"
+	"crypto/tls"
 	"net/netip"
 	"testing"
 )
 
 func everybody(netip.Addr) bool { return true }
 
-// greeted returns a connection that has had a reply, as those of Sentinel clients have.
-func greeted(t *testing.T, s *Server) *client {
+// dialWith uses TLS unless trust is nil.
+func dialWith(t *testing.T, s *Server, trust *tls.Config) *client {
 	k := dial(t, s)
+	if trust == nil {
+		return k
+	}
+	conn := tls.Client(k.Conn, trust)
+	return &client{conn, t, bufio.NewReader(conn)}
+}
+
+// greeted returns a connection that has had a reply, as those of Sentinel clients have.
+func greeted(t *testing.T, s *Server, trust *tls.Config) *client {
+	k := dialWith(t, s, trust)
 	k.ask("PING")
 	return k
 }
 
 func TestHeldWriteRunsOnlyIfItsClientStays(t *testing.T) {
-	s := serve(t, newFake(), nil)
-	stays, leaves, reads := greeted(t, s), greeted(t, s), greeted(t, s)
+	t.Run("plain", func(t *testing.T) { testHeldWrites(t, nil, nil) })
+	server, trust := testCertificate(t)
+	t.Run("TLS", func(t *testing.T) { testHeldWrites(t, server, trust) })
+}
+
+func testHeldWrites(t *testing.T, server, trust *tls.Config) {
+	s := serve(t, newFake(), func(c *Config) { c.TLS = server })
+	stays, leaves, reads := greeted(t, s, trust), greeted(t, s, trust), greeted(t, s, trust)
 	held, release := context.WithCancel(t.Context())
 	defer release()
 	if writing := s.clients.HoldWrites(held, everybody); len(writing) > 0 {
@@ -29,7 +47,7 @@ func TestHeldWriteRunsOnlyIfItsClientStays(t *testing.T) {
 	if got := reads.ask("EXISTS", "stays", "leaves"); got != ":0" {
 		t.Errorf("during the hold, EXISTS answers %q", got)
 	}
-	if got := dial(t, s).ask("SET", "first", "1"); got != "OK" {
+	if got := dialWith(t, s, trust).ask("SET", "first", "1"); got != "OK" {
 		t.Errorf("the first command of a connection gets %q", got)
 	}
 	release()
@@ -48,7 +66,7 @@ func TestHoldReportsWritesInFlight(t *testing.T) {
 		"half of a pipeline": frame("SET", "a", "1") + "*3\r\n$3\r\nSET",
 	} {
 		s := serve(t, newFake(), withWaiters)
-		greeted(t, s).send(sent)
+		greeted(t, s, nil).send(sent)
 		eventually(t, "the write has begun", s.clients.All()[0].Writing.Load)
 		if writing := s.clients.HoldWrites(t.Context(), everybody); len(writing) != 1 {
 			t.Errorf("with %s, %v are writing", name, writing)

@@ -190,7 +190,7 @@ type Registry struct {
 	Blocked  atomic.Int64 // clients that wait for data
 
 	idle idleCheck
-	hold atomic.Pointer[Hold]
+	hold atomic.Value // a *Hold; atomic.Pointer would be compiled again in each importer
 
 	mu   sync.Mutex
 	base int64 // of the IDs

@@ -33,7 +33,7 @@ func (h *Hold) AwaitsPause() bool { return time.Since(h.began) < pauseWithin }
 
 // HoldOf returns the hold that covers a client, or nil.
 func (r *Registry) HoldOf(c *Client) *Hold {
-	if h := r.hold.Load(); h != nil && h.covers(c.IP()) {
+	if h, _ := r.hold.Load().(*Hold); h != nil && h.covers(c.IP()) {
 		return h
 	}
 	return nil
@@ -46,7 +46,7 @@ func (r *Registry) HoldWrites(ctx context.Context, of func(netip.Addr) bool) (wr
 	h := &Hold{Ended: ctx.Done(), began: time.Now()}
 	h.covers = func(addr netip.Addr) bool { return of(addr) && !slices.Contains(blocked, addr) }
 	r.hold.Store(h)
-	context.AfterFunc(ctx, func() { r.hold.CompareAndSwap(h, nil) })
+	context.AfterFunc(ctx, func() { r.hold.CompareAndSwap(h, (*Hold)(nil)) })
 	for wake.Sleep(ctx, finishPoll) {
 		writing = r.addresses(func(c *Client) bool { return (c.Writing.Load() || c.IO.Backlog() > 0) && h.covers(c.IP()) })
 		if len(writing) == 0 || time.Since(h.began) > finishWithin {
@@ -64,11 +64,12 @@ func (r *Registry) ActiveAddresses() int {
 
 // addresses returns those of some clients, each once.
 func (r *Registry) addresses(of func(*Client) bool) (found []netip.Addr) {
+	seen := map[netip.Addr]bool{}
 	for _, c := range r.All() {
-		if of(c) {
+		if of(c) && !seen[c.IP()] {
+			seen[c.IP()] = true
 			found = append(found, c.IP())
 		}
 	}
-	slices.SortFunc(found, netip.Addr.Compare)
-	return slices.Compact(found)
+	return found
 }
