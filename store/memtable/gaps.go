@@ -16,9 +16,12 @@ const (
 // It is safe for concurrent use, and its zero value is empty.
 type Gaps struct {
 	mu    sync.RWMutex
-	byLo  *btree.BTreeG[gap] // they do not overlap; nil until the first Add
+	byLo  any // see treeOf; the gaps do not overlap; nil until the first Add
 	bytes int
 }
+
+// treeOf returns the B-tree. As a field of that type, every importer would compile its methods again.
+func treeOf(gs *Gaps) *btree.BTreeG[gap] { return gs.byLo.(*btree.BTreeG[gap]) }
 
 // gap has no row from lo up to but not including hi, at any index from since on.
 type gap struct {
@@ -73,7 +76,7 @@ func (gs *Gaps) find(row string) (found gap, ok bool) {
 	if gs.bytes == 0 {
 		return gap{}, false
 	}
-	gs.byLo.DescendLessOrEqual(gap{lo: row}, func(g gap) bool {
+	treeOf(gs).DescendLessOrEqual(gap{lo: row}, func(g gap) bool {
 		found = g
 		return false
 	})
@@ -89,14 +92,14 @@ func (gs *Gaps) split(w Write) {
 // cut takes a range out of all gaps.
 func (gs *Gaps) cut(lo, hi string) {
 	var overlapping []gap
-	gs.byLo.DescendLessOrEqual(gap{lo: hi}, func(g gap) bool {
+	treeOf(gs).DescendLessOrEqual(gap{lo: hi}, func(g gap) bool {
 		if g.lo < hi && lo < g.hi {
 			overlapping = append(overlapping, g)
 		}
 		return g.lo > lo
 	})
 	for _, g := range overlapping {
-		gs.byLo.Delete(g)
+		treeOf(gs).Delete(g)
 		gs.bytes -= g.size()
 	}
 	for _, g := range overlapping {
@@ -110,10 +113,10 @@ func (gs *Gaps) insert(g gap) {
 		return
 	}
 	if gs.bytes+g.size() > maxGapBytes {
-		gs.byLo.Clear(false)
+		treeOf(gs).Clear(false)
 		gs.bytes = 0
 	}
-	gs.byLo.ReplaceOrInsert(g)
+	treeOf(gs).ReplaceOrInsert(g)
 	gs.bytes += g.size()
 }
 
