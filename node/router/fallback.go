@@ -117,11 +117,11 @@ func afterHandBack(s subject, last try, out outcome) try {
 	case first && code == kv.Skipped:
 		return try{inBatch, skipped, progress}
 	case first: // other commands may have used up the budget
-		return try{s.afterBudget(), overBudget, progress}
+		return try{s.afterBudget(out), overBudget, progress}
 	case code == kv.Skipped:
 		return try{inBatch, last.why, sameTime}
 	case last.why == skipped:
-		return try{s.afterBudget(), overBudget, sameTime}
+		return try{s.afterBudget(out), overBudget, sameTime}
 	case out.alike >= sharedScans:
 		return try{inTransaction, overBudget, sameTime}
 	}
@@ -176,8 +176,8 @@ func (s subject) reread() try {
 
 // afterBudget is the way of a command that has exceeded a budget for the first time. A search
 // holds up nobody, and runs on one replica. The record of ONCE needs the log.
-func (s subject) afterBudget() fallback {
-	if s.cmd.Op.Spec().Search != nil && s.cmd.Once == nil {
+func (s subject) afterBudget(out outcome) fallback {
+	if s.cmd.Op.Spec().Search != nil && s.cmd.Once == nil && out.alike < sharedScans {
 		return bySearch
 	}
 	return inBatch

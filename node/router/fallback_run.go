@@ -63,6 +63,9 @@ func (c *Conn) fallBack(from int, cmds []kv.Command, shards []shard.ID, replies 
 func (f *settlement) settle(i int) {
 	s, began := f.subject(i), time.Now()
 	last, out := try{way: inBatch}, outcome{reply: f.replies[i]}
+	if out.reply.Code() == kv.Deferred {
+		out.alike = f.countAlike(i)
+	}
 	f.pause = delivery.FirstPause
 	for {
 		next := nextTry(s, last, out)
@@ -101,6 +104,12 @@ func (f *settlement) mayResend(i int) bool {
 		}
 	}
 	return true
+}
+
+// countAlike counts the unanswered commands with the op and keys of one.
+func (f *settlement) countAlike(i int) int {
+	_, cmds := f.unanswered(i)
+	return len(slices.DeleteFunc(cmds, func(c kv.Command) bool { return !alike(c, f.cmds[i]) }))
 }
 
 func alike(a, b kv.Command) bool {
@@ -154,13 +163,10 @@ func (f *settlement) run(i int, s subject, a try) outcome {
 		return outcome{reply: f.replies[i]}
 	}
 	at, cmds := f.unanswered(i)
-	var out outcome
+	out := outcome{alike: f.countAlike(i)}
 	for _, j := range at {
 		if a.why.deferred() {
 			f.replies[j] = kv.SkippedReply // it has met no lock, if this try leaves it out
-		}
-		if alike(f.cmds[j], s.cmd) {
-			out.alike++
 		}
 	}
 	var replies []kv.Reply

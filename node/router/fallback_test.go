@@ -126,6 +126,7 @@ func TestFallbacks(t *testing.T) {
 
 		{"LREM a 1 x", "deferred ok", "batch search", "0", 0},
 		{"LREM a 1 x;INCR a", "deferred ok", "batch2 search batch", "0,1", 0},
+		{"LREM a 1 x;LREM a 1 y;LREM a 1 z;LREM a 1 w", "deferred deferred ok", "batch4 batch4 txn", "0,0,0,0", 0},
 		{"LREM a 1 x", "skipped deferred ok", "batch batch search", "0", 0},
 		{"LREM a 1 x", "deferred found deferred ok", "batch search batch alone", "0", 0},
 		{"LREM a 1 x", "deferred locked locked ok", "batch search batch txn", "0", 0},
