@@ -53,8 +53,14 @@ func appendToFeed(s *kv.Stage) kv.Reply {
 	keep, size, longest := r.Uvarint(), int64(r.Uvarint()), r.Uvarint()
 	last, now, items := laterID(x.last, idOf(r.Rest())), uint64(s.ToWall(s.Now)), s.Args[2:]
 	old := x.Len
-	if longest == 0 && old > 0 && !feed.IsEntry(x.read(minID, maxID, kv.Left, 1)[0]) { // A program's own entries would be trimmed.
-		return s.Fail("ERR the stream has entries that no feed has written: delete it, or drop the feed")
+	if longest == 0 && old > 0 {
+		first := x.read(minID, maxID, kv.Left, 1)
+		if len(first) == 0 {
+			return s.Fail(kv.TextTorn)
+		}
+		if !feed.IsEntry(first[0]) { // A program's own entries would be trimmed.
+			return s.Fail("ERR the stream has entries that no feed has written: delete it, or drop the feed")
+		}
 	}
 	for _, item := range items {
 		if last.ms == maxID.ms {

@@ -100,3 +100,14 @@ func TestAFeedLeavesAProgramsStreamAlone(t *testing.T) {
 		t.Errorf("the stream is %v", got)
 	}
 }
+
+func TestAFeedRefusesATornStream(t *testing.T) {
+	s := newFedStream(feed.MinSize)
+	_, writes := kv.Exec(s.keys, stream.FeedCommand(&s.feed, nil, setsOf("k", 1)), 1000)
+	for _, w := range writes {
+		s.keys.Apply([]kv.Write{{Key: w.Key, Value: w.Value}}) // the header without its rows
+	}
+	if reply := s.exec(stream.FeedCommand(&s.feed, nil, setsOf("k", 1))); string(reply.Data) != kv.TextTorn {
+		t.Errorf("got %v", reply)
+	}
+}
