@@ -24,23 +24,35 @@ func (s *Service) IsStandby() bool {
 	return closed
 }
 
-// RefusesWalks is IsStandby, except at a primary that waits for its confirmation, whose leaders refuse them.
+// RefusesWalks is IsStandby, unless all closed groups wait for their confirmation. The leaders of those refuse walks themselves.
 func (s *Service) RefusesWalks() bool {
-	closed, point := s.standbyPoint()
-	return closed && point != standby.UnconfirmedTime
+	return s.IsStandby() && !onlyUnconfirmed(s.cfg.Peers.Table())
 }
 
-// standbyPoint also returns the time of the point that all shards have whole, or 0.
-func (s *Service) standbyPoint() (closed bool, point int64) {
-	for _, replicas := range s.cfg.Peers.Table().Holders {
+func onlyUnconfirmed(t *topology.Table) bool {
+	points := closedPoints(t)
+	return len(points) > 0 && slices.Max(points) == standby.UnconfirmedTime
+}
+
+// closedPoints returns the standby.State.PointTime of each group that has closed shards.
+func closedPoints(t *topology.Table) (points []int64) {
+	for _, replicas := range t.Holders {
 		if len(replicas) == 0 {
 			continue
 		}
 		newest := slices.MaxFunc(replicas, func(a, b topology.Held) int { return cmp.Compare(a.Applied, b.Applied) })
-		if newest.Closed && (!closed || newest.Point < point) {
-			closed = true
-			point = newest.Point
+		if newest.Closed {
+			points = append(points, newest.Point)
 		}
+	}
+	return points
+}
+
+// standbyPoint also returns the time of the point that all shards have whole, or 0.
+func (s *Service) standbyPoint() (closed bool, point int64) {
+	if points := closedPoints(s.cfg.Peers.Table()); len(points) > 0 {
+		closed = true
+		point = slices.Min(points)
 	}
 	if news := s.roleNews.Load(); news != nil && time.Since(news.heard) < roleNewsLife {
 		closed = news.closed
