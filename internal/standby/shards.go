@@ -190,6 +190,11 @@ func (all Shards) RegisteredAt(r Registration) bool {
 	return !slices.ContainsFunc(all, func(s State) bool { return !s.HasStandby() || s.Registration != r })
 }
 
+// RegisteredOnlyAt says whether some shards know of a standby at one destination, and none of one at another.
+func (all Shards) RegisteredOnlyAt(r Registration) bool {
+	return all.AnyRegistered() && !slices.ContainsFunc(all, func(s State) bool { return s.HasStandby() && s.Registration != r })
+}
+
 // Confirm opens the shards that are Unconfirmed.
 func (all Shards) Confirm() Shards {
 	return all.next(func(s *State) {
@@ -224,9 +229,9 @@ func (o Owner) Knows(cluster string) bool {
 // NeedsForce says whether another cluster may still be open for the destination.
 func (o Owner) NeedsForce(cluster string) bool { return o.Cluster != cluster && !o.Final }
 
-// Confirms says whether the shards of a cluster that was down may open. Only the standby's destination can tell.
+// Confirms says whether the shards of a cluster that was down or is demoted may open. Only the standby's destination can tell.
 func (o Owner) Confirms(cluster string, all Shards) bool {
-	elsewhere := func(s State) bool { return s.Role == Unconfirmed && s.Registration != o.Destination }
+	elsewhere := func(s State) bool { return s.Closed() && s.HasStandby() && s.Registration != o.Destination }
 	return o.Cluster == cluster && !slices.ContainsFunc(all, elsewhere)
 }
 

@@ -206,15 +206,17 @@ func (s *site) checkTerm(ctx context.Context) error {
 	return otherClusterError(s.Storage, h.Cluster, s.id())
 }
 
-// confirm reads only the terms again, so that a slow destination does not use up the ticket.
+// checkHighestTerm fails unless that names this cluster. It makes one request, so that a slow destination does not use up a ticket.
+func (s *site) checkHighestTerm(ctx context.Context) error {
+	t, err := readTerms(ctx, s.Storage)
+	if err == nil && t.owner != s.id() {
+		return errors.New("the destination's owner has just changed: see `shardkv status` at both sites")
+	}
+	return err
+}
+
 func (s *site) confirm(ctx context.Context) error {
-	err := s.open(ctx, s.Shards.Confirm(), func(ctx context.Context) error {
-		t, err := readTerms(ctx, s.Storage)
-		if err == nil && t.owner != s.id() {
-			return errors.New("the destination's owner has just changed")
-		}
-		return err
-	})
+	err := s.open(ctx, s.Shards.Confirm(), s.checkHighestTerm)
 	if err == nil {
 		s.note("no standby was promoted while this cluster was down, so it opens")
 	}

@@ -265,10 +265,13 @@ func TestIdleStandbyRarelyListsRegistrations(t *testing.T) {
 			}
 			return nil
 		}}
+		stopPrimary := s.startFollow(s.east)
 		defer s.startFollow(counted)()
+		stopPrimary()
+		looks.Store(0)
 		wake.Sleep(s.ctx, 2*time.Minute)
-		if n := looks.Load(); n != 3 {
-			s.t.Errorf("it has looked %d times in 130 s", n)
+		if n := looks.Load(); n != 2 {
+			s.t.Errorf("once accepted, it has looked %d times in 120 s", n)
 		}
 	})
 }

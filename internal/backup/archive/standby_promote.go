@@ -46,10 +46,14 @@ func Promote(ctx context.Context, o Options, force bool) (Promotion, error) {
 			p.dest.lock.release()
 		}
 	}()
-	err := o.withSite(ctx, func(s *site) error {
+	attempt := func(s *site) error {
 		p.site = s
 		return p.promote(ctx)
-	})
+	}
+	err := o.withSite(ctx, attempt)
+	if isTransient(err) && p.dest != nil { // The first attempt alone may outlast the patience of withSite.
+		err = o.withSite(ctx, attempt)
+	}
 	if isFull(err) {
 		err = fmt.Errorf("%w: make a little room there, or open without the destination by `shardkv standby promote --as-is`", err)
 	}
@@ -131,7 +135,13 @@ func (p *promoter) promote(ctx context.Context) error {
 	if p.hasStandby {
 		open = open.Register(p.dest.id())
 	}
-	return p.open(ctx, open, p.dest.check)
+	if err := p.dest.check(ctx); err != nil {
+		return err
+	}
+	if !p.dest.hasTerms() { // No standby has registered, so no ticket is needed.
+		return p.change(ctx, open, nil)
+	}
+	return p.open(ctx, open, p.checkHighestTerm)
 }
 
 func (p *promoter) checkOwner(h head) error {
@@ -142,7 +152,7 @@ func (p *promoter) checkOwner(h head) error {
 		return fmt.Errorf("this cluster is no standby, and %s belongs to the cluster %s: check --addr, or run `shardkv standby demote` first", p.Storage.path(""), h.Cluster)
 	}
 	if !h.Confirms(p.id(), p.Shards) {
-		return fmt.Errorf("%s is not the standby's destination: name that one, or if the standby was not promoted, run `shardkv standby open`", p.Storage.path(""))
+		return fmt.Errorf("%s is not the standby's destination: name that one, or if the standby was not promoted, run `shardkv standby open` (after `demote`, `promote --as-is`)", p.Storage.path(""))
 	}
 	return nil
 }

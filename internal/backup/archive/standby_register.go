@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 const (
 	standbysDir      = "standbys/"
 	registrationPoll = time.Minute
+	acceptancePoll   = 3 * time.Second // until the primary has accepted the registration, since it may remove it first
 )
 
 // registration is the file by which a standby tells the primary that it exists, and that both are at
@@ -35,9 +37,10 @@ func (r registration) file() (name string, data []byte) {
 
 // registrar keeps a standby's registration at the destination.
 type registrar struct {
-	name   string    // of the file that it saw last
-	term   int64     // the destination's at that time
-	looked time.Time // a bucket charges for each look
+	name  string    // of the file that it saw last
+	term  int64     // the destination's at that time
+	since int64     // the number of the newest point when it first found the file stored, or 0
+	next  time.Time // of its next look, for which a bucket charges
 }
 
 func (r *registrar) register(ctx context.Context, s *site, h head) error {
@@ -45,17 +48,28 @@ func (r *registrar) register(ctx context.Context, s *site, h head) error {
 		return nil
 	}
 	name, data := registration{Cluster: s.id(), FileUsers: s.FileUsers}.file()
-	if name == r.name && h.Term == r.term && time.Since(r.looked) < registrationPoll {
+	same := name == r.name && h.Term == r.term
+	if same && time.Now().Before(r.next) {
 		return nil
 	}
 	own, _, err := s.listRegistrations(ctx)
-	if err == nil && !slices.Contains(own, name) {
+	stored := slices.Contains(own, name)
+	if err == nil && !stored {
 		err = s.Storage.put(ctx, standbysDir+name, data)
 	}
 	if err != nil {
 		return err
 	}
-	*r = registrar{name, h.Term, time.Now()}
+	if !same || !stored {
+		*r = registrar{name: name, term: h.Term}
+	}
+	if stored {
+		r.since = cmp.Or(r.since, h.newest.Number)
+	}
+	r.next = time.Now().Add(acceptancePoll)
+	if stored && h.newest.Number > r.since+1 { // The primary accepts or removes it before each point, but one may have been under way.
+		r.next = time.Now().Add(registrationPoll)
+	}
 	return s.removeRegistrations(ctx, slices.DeleteFunc(own, func(old string) bool { return old == name }))
 }
 
@@ -87,7 +101,7 @@ func (s *site) removeRegistrations(ctx context.Context, names []string) error {
 // first term, by which Follow confirms the cluster.
 //
 // A registration that this follower has not seen arrive may be of a standby that was forgotten, or that has gone to
-// another destination. So it is removed, and a standby that still follows writes it again.
+// another destination. Unless some shards have it already, it is removed, and a standby that still follows writes it again.
 func (w *Writer) acceptRegistration(ctx context.Context, s *site) error {
 	if s.Version < version.Terms {
 		return nil
@@ -112,7 +126,7 @@ func (w *Writer) acceptRegistration(ctx context.Context, s *site) error {
 		return err
 	}
 	firstEver := !w.dest.hasTerms() && !s.Shards.AnyRegistered()
-	if !w.awaitsStandby && !firstEver {
+	if !w.awaitsStandby && !firstEver && !s.Shards.RegisteredOnlyAt(w.dest.id()) {
 		err := s.removeRegistrations(ctx, others)
 		w.awaitsStandby = err == nil
 		return err

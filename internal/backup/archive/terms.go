@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
+	mathrand "math/rand/v2"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,15 +16,16 @@ import (
 const termsDir = "terms/"
 
 // A term's file is empty, so that it needs no room and cannot be damaged. Its name has the term's number,
-// that of the last point before it, and the ids of the old and the new owner. A claim only uses up a number.
-var termName = regexp.MustCompile(`^(\d{10})\.(?:(\d{1,18})\.([\w-]+)\.([\w-]+)|claim-\w+)$`)
+// that of the last point before it, and the ids of the old owner, the new owner and the destination.
+// A claim only uses up a number.
+var termName = regexp.MustCompile(`^(\d{10})\.(?:(\d{1,18})\.([\w-]+)\.([\w-]+)\.([0-9a-f]{12})|claim-\w+)$`)
 
 // terms is what the files in termsDir say. The highest term names the destination's owner.
 type terms struct {
 	names   []string // of terms and claims, in order
 	claimed int64    // the highest number in names
 
-	destination standby.Registration // tells it from others, by a hash of its first claim
+	destination standby.Registration // tells it from others; as in the highest term, which no late write changes
 
 	number int64 // of the highest term; 0 if there is none
 	owner  string
@@ -52,10 +52,10 @@ func (t *terms) add(name string) {
 	t.claimed, _ = strconv.ParseInt(fields[1], 10, 64) // The pattern admits only numbers.
 	from, to := fields[3], fields[4]
 	if to == "" {
-		hash := sha256.Sum256([]byte(name))
-		t.destination = cmp.Or(t.destination, standby.Registration(binary.BigEndian.Uint64(hash[:])>>(64-standby.RegistrationBits)))
 		return
 	}
+	id, _ := strconv.ParseUint(fields[5], 16, standby.RegistrationBits)
+	t.destination = standby.Registration(id)
 	if t.number == 0 {
 		t.owner = from
 	}
@@ -110,7 +110,8 @@ func (d *destination) beginTerm(ctx context.Context, cluster string, newest Poin
 	defer d.mu.Unlock()
 	number := d.catalog.terms.claimed + 1
 	claim := fmt.Sprintf("%010d.claim-%s", number, rand.Text())
-	term := fmt.Sprintf("%010d.%d.%s.%s", number, newest.number, d.catalog.Cluster, cluster)
+	id := cmp.Or(d.catalog.terms.destination, 1+mathrand.N[standby.Registration](1<<standby.RegistrationBits-1))
+	term := fmt.Sprintf("%010d.%d.%s.%s.%012x", number, newest.number, d.catalog.Cluster, cluster, id)
 	if !termName.MatchString(term) {
 		return fmt.Errorf("%s names no valid cluster: see `shardkv backup verify`", d.storage.path(manifestName))
 	}
