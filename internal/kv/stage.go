@@ -160,6 +160,13 @@ func (s *Stage) Keep(p []byte) []byte {
 	return s.Copy(p)
 }
 
+// KeepCandidate is Keep for an item that may be released. It shares no allocation, since the
+// few items that stay would keep the memory of all.
+func (s *Stage) KeepCandidate(p []byte) []byte {
+	s.Hold(len(p))
+	return append([]byte{}, p...)
+}
+
 // The memory that Copy cuts from grows with the reply, in pieces of up to maxPiece bytes.
 const maxPiece = 4 << 10
 

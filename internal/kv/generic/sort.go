@@ -116,7 +116,7 @@ func sorted(c *kv.Collection, o sortOptions) (elements []sortElement) {
 	}
 	position := 0.0
 	c.Items(func(item [][]byte) bool {
-		e, ok := sortElement{text: s.Keep(item[0])}, true
+		e, ok := sortElement{text: s.KeepCandidate(item[0])}, true
 		if position++; o.unsorted && c.Type != kv.Set {
 			e.number = position
 		} else if !o.alpha && !o.unsorted && len(e.text) > 0 {

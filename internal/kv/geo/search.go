@@ -45,7 +45,7 @@ func (q *query) search(s *kv.Stage, set zset.Set) []match {
 		if low, high := c.scores(); !complete() {
 			set.Between(low, high, func(member []byte, score float64) bool {
 				if meters, ok := q.contains(pointOf(score)); ok {
-					matches = append(matches, match{s.Keep(member), score, meters})
+					matches = append(matches, match{s.KeepCandidate(member), score, meters})
 				}
 				if q.count > 0 && int64(len(matches))/2 >= q.count { // so COUNT works among any number of places
 					matches = q.cut(s, matches)

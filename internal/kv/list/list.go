@@ -247,7 +247,8 @@ func searchToRemove(c kv.Command) kv.Command {
 	if count, _ := kv.ParseInt(c.Args[1]); count < 0 {
 		rank = -1
 	}
-	return kv.Command{Op: opLPos, DB: c.DB, Args: [][]byte{c.Args[0], c.Args[2], []byte("RANK"), kv.IntText(rank)}}
+	args := [][]byte{c.Args[0], c.Args[2], []byte("RANK"), kv.IntText(rank)}
+	return kv.Command{Op: opLPos, DB: c.DB, NoTouch: c.NoTouch, Args: args}
 }
 
 func ltrim(s *kv.Stage) kv.Reply {
