@@ -253,6 +253,7 @@ func TestDeposedClusterClosesWithAGroupDown(t *testing.T) {
 	awaitStandbyProblem(t, east, "closed to clients")
 	must(t, lost.Start())
 	awaitStandbyProblem(t, east, "--discard")
+	awaitSite(t, east, func(s backup.Site) bool { return !s.Shards.AnyOpen() }) // The follower closes the group that has returned.
 	wantClosedToClients(t, lost)
 }
 
