@@ -192,6 +192,9 @@ func (w *standbyWorld) loseAPrimaryThatIsConfirmed() {
 	})
 	w.hold(nil)
 	w.await("STUCK", "a confirmation", func() bool { return old.stalledOpening.Next != nil })
+	if w.t.Failed() { // There may be no request to deliver.
+		return
+	}
 	w.hold(old)
 	w.promoteByForce()
 	w.locked(func() {
