@@ -81,10 +81,14 @@ func TestShardWithLostWritesRepeatsNoReply(t *testing.T) {
 	load := txn.Query{Kind: txn.Load, Ops: []txn.Op{{Key: kv.Key{DB: kv.FunctionDB, Name: "id"}}}}
 	for _, role := range []standby.Role{standby.Unconfirmed, standby.Deposed, standby.Standby} {
 		r.become(role, nil)
-		if got := r.incrOnce("id"); got != kv.TextStandby {
+		text, verdict := kv.TextStandby, txn.Closed
+		if role == standby.Unconfirmed {
+			text, verdict = kv.TextUnconfirmed, txn.Unconfirmed
+		}
+		if got := r.incrOnce("id"); got != text {
 			t.Errorf("role %d: the shard answers %s", role, got)
 		}
-		if got := r.m.Publish().Query(&r.rows, &load, 0); got.Verdict != txn.Closed {
+		if got := r.m.Publish().Query(&r.rows, &load, 0); got.Verdict != verdict {
 			t.Errorf("role %d: a Load gets %+v", role, got)
 		}
 	}

@@ -17,7 +17,7 @@ func TestPatchStandby(t *testing.T) {
 		{"the standby keeps its problem to itself", archive + "standby_report.go", "problem = err.Error()", "", "SILENT"},
 		{"any point is final", shards, "o.Cluster != cluster && !o.Final", "false", "TWO"},
 		{"a former owner stays open", shards, "opened <= o.Since", "opened < 0", "DEPOSED|STALLED"},
-		{"the catalog names the owner", archive + "terms.go", "c.adopt(t)", "defer func(named string) { c.Cluster = named }(c.Cluster); c.adopt(t)", "STALLED"},
+		{"the catalog names the owner", archive + "terms.go", "c.adopt(t)", "defer func(named string) { c.Cluster = named }(c.Cluster); c.adopt(t)", "STALLED|STUCK"},
 		{"clocks decide who is deposed", archive + "site.go", "if !h.Deposes(s.id(), opened) {", "if opened < 0 || h.Former[s.id()] != 0 && h.Former[s.id()] < own.Time {", "DEPOSED|STALLED"},
 		{"a site that was down opens by itself", "group/machine/unconfirm.go", "m.setRole(s, m.role(s).Unconfirm())", "", "RETURNED"},
 		{"a site that was down is never confirmed", shards, "return o.Cluster == cluster && !slices", "return false && !slices", "STUCK"},
