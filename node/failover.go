@@ -12,6 +12,7 @@ import (
 	"shardkv/internal/version"
 	"shardkv/node/local/reach"
 	"shardkv/node/messaging/pubsub"
+	"shardkv/node/redis/clients"
 	"shardkv/node/redis/sentinel"
 )
 
@@ -38,14 +39,17 @@ func (n *Node) openSentinel(context.Context) error {
 		Names: n.cfg.SentinelNames, Publish: n.publishSentinelEvent, Votes: n.votesInGroup, Spreads: n.spreadsClients,
 		Serves: func() bool { return n.reachesCluster() == nil && reach.AnyGroup(n.peers.Table()) && !n.isClosed() },
 		Evict:  n.evictClients, OneGroup: n.hasOneGroup, Usage: n.usageMeter(), Version: n.trans.Version,
-		HoldWrites: func(ctx context.Context, of func(netip.Addr) bool) []netip.Addr {
-			if !n.started.Load() {
-				return nil
-			}
-			return n.redis.Clients().HoldWrites(ctx, of)
-		},
+		Clients: n.openClients,
 	})
 	return nil
+}
+
+// openClients is empty until the node has started.
+func (n *Node) openClients() sentinel.Clients {
+	if !n.started.Load() {
+		return new(clients.Registry)
+	}
+	return n.redis.Clients()
 }
 
 func (n *Node) isStandby() bool { return n.started.Load() && n.backups.IsStandby() }

@@ -39,6 +39,12 @@ func countUp(ctx context.Context, client *redis.Client, key string, pipelined in
 // A busy leader sends clients to its followers and takes them back, and no write is doubled or fails.
 func TestSentinelClientsOfABusyLeaderAreSpread(t *testing.T) {
 	skipIfShort(t)
+	t.Run("until a node declines", func(t *testing.T) { testBusyLeader(t, "") })
+	t.Run("until a follower restarts", func(t *testing.T) { testBusyLeader(t, "follower") })
+	t.Run("until the leader restarts", func(t *testing.T) { testBusyLeader(t, "leader") })
+}
+
+func testBusyLeader(t *testing.T, restarts string) {
 	const hosts = 24
 	specs := harness.Three(1)
 	for i := range specs {
@@ -58,7 +64,8 @@ func TestSentinelClientsOfABusyLeaderAreSpread(t *testing.T) {
 	defer stop.Store(true)
 	for host := range hosts {
 		client := redis.NewFailoverClient(&redis.FailoverOptions{
-			MasterName: "mymaster", SentinelAddrs: []string{c.Nodes[host%3].Client}, Dialer: fromHost(host, "").Dialer,
+			MasterName: "mymaster", SentinelAddrs: []string{c.Nodes[host%3].Client, c.Nodes[(host+1)%3].Client},
+			Dialer: fromHost(host, "").Dialer,
 		})
 		t.Cleanup(func() { client.Close() })
 		for i, pipelined := range []int{1, 1, 20} {
@@ -88,11 +95,13 @@ func TestSentinelClientsOfABusyLeaderAreSpread(t *testing.T) {
 		t.Helper()
 		must(t, harness.Await(leaderBound, func(ctx context.Context) error {
 			atFollowers := 0
-			for _, n := range c.Nodes {
-				if n.Client != leader {
-					client := redis.NewClient(&redis.Options{Addr: n.Client})
-					atFollowers += strings.Count(client.ClientList(ctx).Val(), "cmd=incr")
-					client.Close()
+			list, err := stays.ClientList(ctx).Result() // of all nodes
+			if err != nil {
+				return err
+			}
+			for line := range strings.Lines(list) {
+				if strings.Contains(line, "cmd=incr") && !strings.Contains(line, "laddr="+leader+" ") {
+					atFollowers++
 				}
 			}
 			if !accept(atFollowers) {
@@ -104,6 +113,24 @@ func TestSentinelClientsOfABusyLeaderAreSpread(t *testing.T) {
 	awaitStatus("Sentinel clients are spread over a, b, c\n")
 	awaitConnections(func(atFollowers int) bool { return atFollowers >= hosts })
 
+	if restarts != "" {
+		for host := range hosts { // The hold of the spread must be over.
+			count := func() string { return stays.Get(t.Context(), fmt.Sprint("count:", host, ":0")).Val() }
+			before := count()
+			must(t, harness.Await(leaderBound, func(context.Context) error {
+				if count() == before {
+					return fmt.Errorf("host %d stays at %s", host, before)
+				}
+				return nil
+			}))
+		}
+		n := c.Nodes[slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return (n.Client == leader) == (restarts == "leader") })]
+		_, err := n.Stop()
+		must(t, err)
+		must(t, n.Start())
+		must(t, c.AwaitServing(6*formBound))
+		return
+	}
 	c.Nodes[2].Extra = "[client]\nsentinel_spread = false\n" // This takes the same way back as a calm of minutes.
 	must(t, c.Nodes[2].Reload())
 	awaitStatus("Sentinel clients use ")

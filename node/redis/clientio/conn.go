@@ -114,12 +114,6 @@ func (c *Conn) Poll() {
 	c.reader.Poll()
 }
 
-// InputEnded says whether the client has closed at least its sending half. It does not wait.
-func (c *Conn) InputEnded() bool {
-	c.Poll() // A close cannot arrive behind a full socket.
-	return c.output.raw != nil && inputEnded(c.output.raw)
-}
-
 // WriteShared writes a large bulk string that many connections send. It waits for the client
 // rather than copy the string to the backlog.
 func (c *Conn) WriteShared(p []byte) {

@@ -36,6 +36,7 @@ type watch struct {
 	observer   Observer      // of WatchHangUp
 	costly     bool          // likewise
 	closed     func()        // of WatchInput
+	full       bool          // it has stopped at the limit of reading ahead
 
 	// A request may try several ways, and more may be buffered behind it. So these last from one watch
 	// to the next, until input is read outside a watch.
@@ -74,9 +75,24 @@ func (c *Conn) WatchInput(after time.Duration, closed func()) Watcher {
 
 func (c *Conn) awaitInputEnd(closed func()) {
 	c.Account.awaitInput()
-	if err := c.reader.ReadAhead(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	err := c.reader.ReadAhead()
+	c.watch.full = err == nil
+	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		closed()
 	}
+}
+
+// ReadUntil reads ahead until done, because a close cannot arrive behind a full socket. It says whether the
+// client has closed at least its sending half, and whether input that is too large to read may hide that.
+func (c *Conn) ReadUntil(done <-chan struct{}) (ended, hidden bool) {
+	c.watch.full = false
+	w := c.WatchInput(0, func() { ended = true })
+	<-done
+	w.Stop()
+	if raw := c.output.raw; raw != nil {
+		return ended || inputEnded(raw), c.watch.full && readable(raw)
+	}
+	return ended, false
 }
 
 // WatchHangUp tells an Observer if the client leaves during a slow command. The Conn must not be

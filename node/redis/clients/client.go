@@ -189,8 +189,8 @@ type Registry struct {
 	Admitted atomic.Int64 // so far
 	Blocked  atomic.Int64 // clients that wait for data
 
-	idle idleCheck
-	hold atomic.Value // a *Hold; atomic.Pointer would be compiled again in each importer
+	idle  idleCheck
+	holds atomic.Value // a []*Hold, replaced under mu; atomic.Pointer would be compiled again in each importer
 
 	mu   sync.Mutex
 	base int64 // of the IDs

@@ -5,8 +5,8 @@ import (
 	"shardkv/node/redis/command"
 )
 
-// admitWrite waits if a command may write and its client is held. It says false if the client has
-// closed the connection meanwhile, and so may have repeated the command at another node.
+// admitWrite waits if a command may write and its client is held. It says false if the client has got
+// another master and closed the connection meanwhile, and so may have repeated the command there.
 func (c *conn) admitWrite(cmd *command.Command) bool {
 	writes := cmd.Flags.Has(kv.FlagWrite)
 	if cmd.IsEval() || writes && cmd.Flags.Has(kv.FlagBlocking) {
@@ -22,8 +22,8 @@ func (c *conn) admitWrite(cmd *command.Command) bool {
 			break
 		}
 		c.client.Writing.Store(false)
-		<-hold.Ended
-		if c.io.InputEnded() {
+		ended, hidden := c.io.ReadUntil(hold.Done())
+		if moved, here := hold.Outcome(c.client.IP()); moved && (ended || hidden && !here) {
 			return false
 		}
 	}

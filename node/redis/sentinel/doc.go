@@ -24,5 +24,5 @@
 //   - A node that joins or returns gets buckets once the shares have been uneven for ten minutes.
 //     A hash over the live nodes would move clients each time that a node comes back.
 //   - With one group, package demand decides from the load of all nodes whether there are shares.
-//   - Before clients leave a node that serves, all nodes hold their writes, so that none is repeated elsewhere.
+//   - Before subscribers of the events leave a node that serves, all nodes hold their writes, so that none is doubled.
 package sentinel

@@ -11,6 +11,9 @@ import (
 // remindAfter is the time from a switch to its last event.
 const remindAfter = 2 * time.Second
 
+// switchChannels are those on which a client hears that it has another master.
+var switchChannels = []string{"+sdown", "+odown", "+switch-master"}
+
 // events tells each client what a node knows of its master, in Sentinel's format. Service.mu guards it.
 type events struct {
 	names   []string
@@ -38,7 +41,7 @@ func (e *events) setDown(current *masters, down bool) {
 // switched publishes a whole failover at once, to the clients whose master has changed. node-redis ignores
 // +switch-master and asks again on +sdown and +odown, so those must not come before the successor is known.
 func (e *events) switched(from, to *masters) {
-	moved := bucketsWhere(func(bucket int) bool { return from[bucket].Addr != to[bucket].Addr })
+	moved := from.changedIn(to)
 	up := slices.DeleteFunc(slices.Clone(moved), func(bucket int) bool { return e.down[bucket] })
 	e.tell(up, "+sdown", from.describe)
 	e.tell(moved, "+odown", func(name string, bucket int) string { return from.describe(name, bucket) + " #quorum 1/1" })
@@ -87,6 +90,11 @@ func bucketsWhere(test func(bucket int) bool) (found []int) {
 		}
 	}
 	return found
+}
+
+// changedIn returns the buckets whose clients next sends to another address.
+func (m *masters) changedIn(next *masters) []int {
+	return bucketsWhere(func(bucket int) bool { return m[bucket].Addr != next[bucket].Addr })
 }
 
 func (m *masters) describe(name string, bucket int) string {

@@ -14,11 +14,14 @@ const handOverRounds = 4
 // node is never chosen and evicts nobody, but it still tells clients where to go.
 // It reports whether Sentinel clients may be connected here that now have another master.
 func (s *Service) HandOver(ctx context.Context) bool {
-	s.resigned.Store(true)
 	if !s.hasBeenMaster() || !s.Serves() {
+		s.resigned.Store(true)
 		return false
 	}
-	others := s.cfg.Others()
+	// The hold comes first, since any node may replace one that has resigned.
+	current := s.currentMasters()
+	_, others := s.prepare(ctx, bucketsWhere(func(bucket int) bool { return current[bucket].ID == s.cfg.Self.ID }), false)
+	s.resigned.Store(true)
 	for range handOverRounds {
 		sent := s.message()
 		answers := s.send(ctx, others, sent)

@@ -22,7 +22,8 @@ var allAtLeader = strings.Repeat("0", clients)
 
 type heldWrites struct {
 	context.Context
-	of func(netip.Addr) bool
+	clients []netip.Addr
+	outcome func(netip.Addr) (moved, here bool)
 }
 
 func (w *world) version() (v version.Cluster) {
@@ -55,17 +56,64 @@ func (h *host) usage() demand.Usage {
 	return h.used
 }
 
-func (h *host) holdWrites(ctx context.Context, of func(netip.Addr) bool) (writing []netip.Addr) {
+// Census has each client subscribe at one host and send data to its master.
+func (h *host) Census([]string) (subscribed, connected, blocked []netip.Addr) {
+	masters := h.currentMasters()
+	h.w.mu.Lock()
+	defer h.w.mu.Unlock()
+	for i := range clients {
+		client := clientAddr(i)
+		if i%len(h.w.hosts) == h.index && !slices.Contains(h.w.plain, client) {
+			subscribed = append(subscribed, client)
+		}
+		if masters[bucketOf(client)] == h.node && !slices.Contains(h.w.proxied, client) {
+			connected = append(connected, client)
+		}
+	}
+	return subscribed, connected, h.w.blocked
+}
+
+func (h *host) HoldWrites(ctx context.Context, held []netip.Addr, outcome func(netip.Addr) (moved, here bool)) (writing []netip.Addr) {
+	start := time.Now()
+	if slices.Contains(held, leavers()[0]) {
+		context.AfterFunc(ctx, func() { h.w.locked(func() { h.heldFor += time.Since(start) }) })
+	}
+	var takes time.Duration
 	h.w.locked(func() {
-		h.holds = append(h.holds, heldWrites{ctx, of})
-		writing = slices.DeleteFunc(slices.Clone(h.w.writing), func(client netip.Addr) bool { return !of(client) })
+		h.holds = append(h.holds, heldWrites{ctx, held, outcome})
+		writing = slices.DeleteFunc(slices.Clone(h.w.writing), func(client netip.Addr) bool { return !slices.Contains(held, client) })
+		takes = h.holdTakes
 	})
+	<-time.After(takes)
 	return writing
+}
+
+// holdsOf returns this host's holds of a client so far.
+func (h *host) holdsOf(client netip.Addr) (holds []heldWrites) {
+	h.w.locked(func() {
+		holds = slices.DeleteFunc(slices.Clone(h.holds), func(hold heldWrites) bool { return !slices.Contains(hold.clients, client) })
+	})
+	return holds
+}
+
+// leavers returns clients that spreading takes from the leader.
+func leavers() (leaving []netip.Addr) {
+	for i := range clients {
+		if bucketOf(clientAddr(i)) > buckets/2 {
+			leaving = append(leaving, clientAddr(i))
+		}
+	}
+	return leaving
+}
+
+func (w *world) atLeader(client netip.Addr) bool {
+	m, _ := w.hosts[2].Master(client)
+	return m.Name == "n0"
 }
 
 func (h *host) holding(client netip.Addr) (held bool) {
 	h.w.locked(func() {
-		held = slices.ContainsFunc(h.holds, func(hold heldWrites) bool { return hold.Err() == nil && hold.of(client) })
+		held = slices.ContainsFunc(h.holds, func(hold heldWrites) bool { return hold.Err() == nil && slices.Contains(hold.clients, client) })
 	})
 	return held
 }
@@ -144,17 +192,9 @@ func TestSpreadOutlastsItsMaster(t *testing.T) {
 
 func TestClientsThatCannotMoveSafelyStay(t *testing.T) {
 	simulateOneGroup(t, func(w *world) {
-		var leaving []netip.Addr
-		for i := range clients {
-			if bucketOf(clientAddr(i)) > buckets/2 {
-				leaving = append(leaving, clientAddr(i))
-			}
-		}
+		leaving := leavers()
 		writer, poller, other := leaving[0], leaving[1], leaving[2]
-		atLeader := func(client netip.Addr) bool {
-			m, _ := w.hosts[2].Master(client)
-			return m.Name == "n0"
-		}
+		atLeader := w.atLeader
 		w.locked(func() { w.writing = []netip.Addr{writer} })
 		w.hosts[1].Polled(poller, true)
 		w.offer(busyClient)
@@ -204,5 +244,111 @@ func TestVersion8HoldsNoWrites(t *testing.T) {
 				t.Error("a node was asked to hold writes")
 			}
 		})
+	})
+}
+
+func TestOnlySubscribersThatCanMoveAreHeld(t *testing.T) {
+	simulateOneGroup(t, func(w *world) {
+		leaving := leavers()
+		w.locked(func() {
+			w.plain = leaving[:2]
+			w.blocked = leaving[1:3]
+			w.proxied = leaving[3:4]
+			w.writing = leaving[4:5]
+		})
+		w.offer(busyClient)
+		w.pass(10 * time.Second)
+		for i, want := range []struct {
+			name        string
+			held, moved bool
+		}{
+			{"a plain client", false, true},
+			{"a plain client with a pop", false, true},
+			{"a subscriber with a pop", false, false},
+			{"a subscriber with two addresses", false, false},
+			{"a subscriber that goes on writing", true, false},
+			{"another subscriber", true, true},
+		} {
+			holds := w.hosts[0].holdsOf(leaving[i])
+			if held, moved := len(holds) > 0, !w.atLeader(leaving[i]); held != want.held || moved != want.moved {
+				t.Errorf("%s: held %v, moved %v", want.name, held, moved)
+			}
+			for _, hold := range holds {
+				if moved, here := hold.outcome(leaving[i]); moved != want.moved || here == moved {
+					t.Errorf("%s: its hold says moved %v, here %v", want.name, moved, here)
+				}
+			}
+		}
+	})
+}
+
+func TestFutileMovesHoldBrieflyAndSeldom(t *testing.T) {
+	straggler := leavers()[0]
+	for name, c := range map[string]struct {
+		fault func(w *world)
+		holds int
+	}{
+		"a pop that never ends":   {func(w *world) { w.blocked = []netip.Addr{straggler} }, 0},
+		"a write that never ends": {func(w *world) { w.writing = []netip.Addr{straggler} }, 4},
+		"a node that holds late":  {func(w *world) { w.hosts[2].holdTakes = amendWithin + time.Millisecond }, 4},
+	} {
+		simulateOneGroup(t, func(w *world) {
+			h := w.hosts[1]
+			w.offer(busyClient)
+			w.pass(10 * time.Second)
+			w.locked(func() { c.fault(w) })
+			w.offer(quietClient)
+			w.pass(time.Minute)
+			w.locked(func() { h.heldFor = 0 })
+			w.pass(longCalm + 7*time.Minute)
+			var held time.Duration
+			w.locked(func() { held = h.heldFor })
+			holds := len(h.holdsOf(straggler)) - 1
+			if holds != c.holds || held > time.Duration(holds)*(amendWithin+time.Millisecond) || w.atLeader(straggler) {
+				t.Errorf("%s: %d holds for %v, and at the leader is %v", name, holds, held, w.atLeader(straggler))
+			}
+			w.locked(func() { w.spread = false })
+			w.pass(2 * settleAfter)
+			w.expectAgreed(allAtLeader)
+		})
+	}
+}
+
+func TestStragglerDoesNotDelayTheNextSpread(t *testing.T) {
+	simulateOneGroup(t, func(w *world) {
+		w.offer(busyClient)
+		w.pass(10 * time.Second)
+		w.locked(func() { w.blocked = leavers()[:1] })
+		w.offer(quietClient)
+		w.pass(longCalm + 4*time.Minute)
+		w.offer(busyClient)
+		w.pass(10 * time.Second)
+		w.expectEven(w.agreed(), "012")
+	})
+}
+
+func TestStopsHoldTheirClientsBeforeAnyMoves(t *testing.T) {
+	for _, stopping := range [][]int{{0}, {1}, {0, 1}} {
+		simulateSpread(t, 5, func(w *world) {
+			before := w.agreed()
+			w.pass(time.Second + probeEvery/2)
+			w.locked(func() { w.hosts[4].holdTakes = amendWithin - time.Millisecond }) // The nodes probe meanwhile.
+			for _, i := range stopping {
+				go w.hosts[i].HandOver(w.t.Context())
+			}
+			w.pass(amendWithin - 2*time.Millisecond)
+			w.expectAgreed(before)
+			if changes := w.watch(time.Second); changes != 1 {
+				t.Errorf("%v stop, and the masters change %d times", stopping, changes)
+			}
+		})
+	}
+}
+
+func TestAbdicationHoldsClients(t *testing.T) {
+	simulateOneGroup(t, func(w *world) {
+		w.locked(func() { w.leader = w.hosts[1].node.ID })
+		w.watch(2 * followAfter)
+		w.expectAgreed(strings.Repeat("1", clients))
 	})
 }

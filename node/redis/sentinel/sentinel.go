@@ -51,7 +51,7 @@ type Master struct {
 	Epoch uint64 `json:"epoch"`
 }
 
-// Config connects a Service to its node. No function but HoldWrites may block.
+// Config connects a Service to its node. No function may block.
 type Config struct {
 	Self   Node
 	Names  []string // by which clients know the master
@@ -66,8 +66,7 @@ type Config struct {
 	Spreads, OneGroup func() bool
 	Usage             func() demand.Usage
 	Version           func() version.Cluster
-	// HoldWrites keeps some clients from starting writes until ctx ends. It returns those that have not finished earlier ones in time.
-	HoldWrites func(ctx context.Context, of func(client netip.Addr) bool) (writing []netip.Addr)
+	Clients           func() Clients
 	// Publish sends an event to some of this node's subscribers. Every other node tells its own.
 	Publish func(channel, payload string, to func(client netip.Addr) bool)
 	// Switched is told whenever clients are sent from one address to another, in order.
@@ -83,6 +82,7 @@ type Service struct {
 	cfg      Config
 	electing singleflight.Group
 	resigned atomic.Bool // see HandOver
+	adopted  wake.Signal
 
 	// Only Run uses these.
 	usage     demand.Usage
@@ -102,7 +102,6 @@ type Service struct {
 	pollerSet pollerSet // computed from pollers; it is replaced, never changed
 	load      demand.Load
 	decision  demand.Decision
-	release   func() // ends the last hold
 }
 
 // message is both request and answer.
@@ -121,15 +120,16 @@ type message struct {
 
 	Load     demand.Load `json:"load,omitzero"`
 	Capacity float64     `json:"capacity,omitempty"` // see demand.Decision
-	Hold     []byte      `json:"hold,omitempty"`     // in a request: the buckets that are about to move
-	Unsafe   []byte      `json:"unsafe,omitempty"`   // in its answer: those of them that may have a write in flight
+
+	WantsCensus bool         `json:"wants_census,omitempty"` // in a request
+	Hold        []netip.Addr `json:"hold,omitempty"`         // in that request: the clients to hold first
+	Census      census       `json:"census,omitempty"`       // in its answer
 }
 
 // New returns a Service that answers other nodes. Run does the rest.
 func New(c Config) *Service {
 	s := &Service{cfg: c, events: events{names: c.Names, publish: c.Publish}, masters: new(masters), sightings: map[string]sighting{}}
 	s.pollers = map[netip.Addr]poller{}
-	s.release = func() {}
 	exchangeCall.Handle(c.Net, s.serve)
 	return s
 }
@@ -142,8 +142,8 @@ func (s *Service) serve(ctx context.Context, _ string, m message) (message, erro
 	}
 	answer := s.message()
 	answer.Heard = heard
-	if len(m.Hold) > 0 {
-		answer.Unsafe = s.hold(m.Hold)
+	if m.WantsCensus {
+		answer.Census = s.takeCensus(m.Hold)
 	}
 	return answer, nil
 }
@@ -324,7 +324,7 @@ func (s *Service) adopt(m Master, next shares) {
 	s.wasMaster = s.wasMaster || slices.ContainsFunc(s.masters[:], func(n Node) bool { return n.ID == s.cfg.Self.ID })
 	if old.Epoch > 0 {
 		s.reportSwitches(before)
-		time.AfterFunc(leaveWithin, s.release)
+		s.adopted.Wake()
 	}
 }
 

@@ -35,6 +35,9 @@ type world struct {
 	perClient float64
 	old       bool         // the cluster is at version 8
 	writing   []netip.Addr // clients that never finish their write
+	blocked   []netip.Addr // clients with a pop that never ends
+	plain     []netip.Addr // clients that do not subscribe
+	proxied   []netip.Addr // subscribers whose data comes from another address
 	spares    []string     // ids of the hosts that vote in no group
 }
 
@@ -52,6 +55,8 @@ type host struct {
 	published         []event
 	used              demand.Usage
 	holds             []heldWrites
+	holdTakes         time.Duration
+	heldFor           time.Duration // the first of leavers
 }
 
 func simulate(t *testing.T, size int, run func(w *world)) {
@@ -61,6 +66,7 @@ func simulate(t *testing.T, size int, run func(w *world)) {
 			name := fmt.Sprint("n", i)
 			w.hosts = append(w.hosts, &host{w: w, index: i, node: Node{"id-" + name, name, name + ":7379"}})
 		}
+		t.Cleanup(func() { w.pass(holdLimit) }) // Holds outlast Run.
 		for _, h := range w.hosts {
 			h.start()
 			t.Cleanup(func() { h.stop() })
@@ -95,7 +101,7 @@ func (h *host) start() {
 			h.w.locked(func() { one = h.w.oneGroup })
 			return one
 		},
-		Usage: h.usage, Version: h.w.version, HoldWrites: h.holdWrites,
+		Usage: h.usage, Version: h.w.version, Clients: func() Clients { return h },
 		Leader: func() (id string) {
 			h.w.locked(func() { id = h.w.leader })
 			return id

@@ -15,7 +15,9 @@ const (
 	// New groups form within seconds of each other, and all their hosts should get a share.
 	settleAfter = 5 * time.Second
 	// retryAfter is the time until a move that has left some buckets behind is tried again.
-	retryAfter = time.Minute
+	// It doubles with each try that moves none, up to maxRetryAfter.
+	retryAfter    = time.Minute
+	maxRetryAfter = time.Hour
 	// witnessTimeout lets a witness answer before the master's call times out.
 	witnessTimeout = callTimeout / 2
 )
@@ -35,6 +37,7 @@ type imbalance struct {
 	wanted      []Node
 	wantedSince time.Time
 	retryAt     time.Time // zero unless the last move was incomplete
+	retryAfter  time.Duration
 }
 
 // due says whether the shares should now be evened out over wanted, or ended if that is empty.
@@ -44,6 +47,10 @@ func (b *imbalance) due(now time.Time, current shares, wanted []Node, byLoad boo
 		*b = imbalance{}
 		return false
 	}
+	if reversed := (len(wanted) == 0) != (len(b.wanted) == 0); reversed && !b.retryAt.IsZero() {
+		b.retryAt = now
+		b.retryAfter = 0
+	}
 	if b.since.IsZero() || !slices.Equal(wanted, b.wanted) {
 		b.wanted = wanted
 		b.wantedSince = now
@@ -51,13 +58,26 @@ func (b *imbalance) due(now time.Time, current shares, wanted []Node, byLoad boo
 	if b.since.IsZero() {
 		b.since = now
 	}
-	if !b.retryAt.IsZero() {
-		return now.After(b.retryAt)
+	if byLoad && !b.retryAt.IsZero() {
+		return !now.Before(b.retryAt)
 	}
 	if len(current) == 0 || len(wanted) == 0 {
 		return byLoad || now.Sub(b.wantedSince) >= settleAfter
 	}
 	return now.Sub(b.since) >= evenAfter
+}
+
+// tried notes whether a move has taken some buckets, or all.
+func (b *imbalance) tried(some, all bool) {
+	if all {
+		*b = imbalance{}
+		return
+	}
+	if some {
+		b.retryAfter = 0
+	}
+	b.retryAfter = min(max(2*b.retryAfter, retryAfter), maxRetryAfter)
+	b.retryAt = time.Now().Add(b.retryAfter)
 }
 
 // tendShares has the master replace the nodes that no longer serve, and even out the shares.
@@ -75,11 +95,8 @@ func (s *Service) tendShares(ctx context.Context) {
 	case !sure:
 	case len(lost) > 0:
 		s.amend(ctx, own, own.Shares.without(lost, voters))
-	case !s.imbalance.due(time.Now(), own.Shares, wanted, byLoad):
-	case s.move(ctx, own, own.Shares.even(wanted), byLoad):
-		s.imbalance = imbalance{}
-	default:
-		s.imbalance.retryAt = time.Now().Add(retryAfter)
+	case s.imbalance.due(time.Now(), own.Shares, wanted, byLoad):
+		s.imbalance.tried(s.move(ctx, own, own.Shares.even(wanted), byLoad))
 	}
 }
 

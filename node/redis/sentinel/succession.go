@@ -23,6 +23,7 @@ func (s *Service) abdicate(ctx context.Context) {
 		if len(answers) == 0 {
 			s.outranked = time.Time{} // A broken link says nothing against this node.
 		} else if m := answers[0]; m.Serves && m.Master == old {
+			s.prepare(ctx, s.currentMasters().changedIn(m.Shares.masters(m.From)), false)
 			s.adopt(Master{m.From, old.Epoch + 1}, m.Shares)
 			s.exchange(ctx, s.cfg.Others())
 		}
