@@ -7,6 +7,9 @@ package demand
 const (
 	busySteps = 5
 	calmSteps = 300
+	// growthSteps is how long Capacity takes to grow by all processors. It is long, since
+	// a leader that still gets no more is short of CPU again once it takes its clients back.
+	growthSteps = 3600
 
 	// busyShare is the share of its processors that a busy node uses or waits for.
 	busyShare = 0.8
@@ -34,12 +37,14 @@ type Load struct {
 	Rate  float64 `json:"rate"`  // commands a second that gain from spreading
 	Cores float64 `json:"cores"` // in use
 	Busy  bool    `json:"-"`     // spreading would relieve the node
+
+	processors float64
 }
 
 // Since returns the load after an earlier reading.
 func (u Usage) Since(earlier Usage) Load {
 	elapsed := u.Uptime - earlier.Uptime
-	load := Load{Cores: (u.Ran - earlier.Ran) / elapsed}
+	load := Load{Cores: (u.Ran - earlier.Ran) / elapsed, processors: float64(u.Processors)}
 	// Scripts and pops run at the leader wherever their clients are, so a hop would only slow them.
 	if commands := u.Commands - earlier.Commands; queueWeight*(u.Queueing-earlier.Queueing) < commands {
 		load.Rate = float64(commands) / elapsed
@@ -52,6 +57,7 @@ func (u Usage) Since(earlier Usage) Load {
 // Decision says whether clients are spread. In the zero value they are not.
 type Decision struct {
 	// Capacity is the cores that the leader got when it was busy, or 0 unless clients are spread.
+	// It then grows, because other processes may have taken the rest only for a while.
 	// It is all that a successor needs to know.
 	Capacity float64
 
@@ -64,6 +70,9 @@ func (d Decision) Spread() bool { return d.Capacity > 0 }
 
 // Step returns the decision after another second.
 func (d Decision) Step(leader Load, others []Load) Decision {
+	if d.Spread() && !leader.Busy && d.Capacity < leader.processors {
+		d.Capacity = min(d.Capacity+leader.processors/growthSteps, leader.processors)
+	}
 	if !d.speaksForChange(leader, others) {
 		return Decision{Capacity: d.Capacity}
 	}

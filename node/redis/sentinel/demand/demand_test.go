@@ -104,3 +104,15 @@ func TestIdleClusterReturnsHoweverLittleItsLeaderGot(t *testing.T) {
 		t.Error("clients stay spread")
 	}
 }
+
+func TestClientsReturnToALeaderThatWasStarved(t *testing.T) {
+	var c cluster
+	starved := Usage{Uptime: 1, Ran: 0.1, Waited: 0.9, Commands: 2000, Processors: 1, SeveralAddresses: true}
+	for range busySteps {
+		c.Decision = c.Step(starved.Since(Usage{}), nil)
+	}
+	c.run(2*calmSteps, 0.2)
+	c.expect(t, 0, "soon after")
+	c.run(3*calmSteps, 0.2)
+	c.expect(t, 1, "at a light load")
+}
