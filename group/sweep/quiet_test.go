@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"shardkv/group/machine"
+	"shardkv/internal/base/wake"
 	"shardkv/store"
 )
 
@@ -29,6 +30,21 @@ func TestNoWarningDuringSnapshot(t *testing.T) {
 		s.Run(ctx)
 		if log.Len() > 0 {
 			t.Error(log.String())
+		}
+	})
+}
+
+func TestChangeStopsAShrink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		moved := make(chan struct{})
+		time.AfterFunc(time.Second, func() { close(moved) })
+		start := time.Now()
+		err := shrinkUntil(t.Context(), moved, func(ctx context.Context) error {
+			wake.Sleep(ctx, time.Hour)
+			return nil
+		})
+		if err != nil || time.Since(start) != time.Second {
+			t.Errorf("it returns %v after %v", err, time.Since(start))
 		}
 	})
 }

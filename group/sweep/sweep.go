@@ -100,13 +100,27 @@ func (s *Sweeper) reclaimUntil(ctx context.Context, moved <-chan struct{}) error
 		if err := s.Store.Reclaim(ctx, s.Replica.Short()); err != nil || s.departing() {
 			return err
 		}
-		if err := s.Store.Shrink(ctx); err != nil {
+		if err := shrinkUntil(ctx, moved, s.Store.Shrink); err != nil {
 			return err
 		}
 		if wake.Await(ctx, moved, reclaimEvery+rand.N(MinDelay)) {
 			return nil
 		}
 	}
+}
+
+// shrinkUntil stops a shrink at the next change, since a sweep is more urgent.
+func shrinkUntil(ctx context.Context, moved <-chan struct{}, shrink func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-moved:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return shrink(ctx)
 }
 
 // awaitDepartures waits for the last of the shards that leave one after the other, within

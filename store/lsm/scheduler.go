@@ -38,6 +38,8 @@ type scheduler struct {
 
 	mu      sync.Mutex // held during a compaction
 	trigger int        // tables in level 0 that make its next compaction due
+
+	shrinkAt time.Time // no shrink begins before; only Shrink uses it
 }
 
 // Wake starts the compactions that are due, in the background.
@@ -107,10 +109,15 @@ func (s *scheduler) step() (more bool) {
 
 // run waits for a slot and runs what pick then returns. The caller holds mu.
 func (s *scheduler) run(pick func() *compaction) error {
-	t := s.tree
-	if t.conf.Latch.Err() != nil || !s.acquireSlot() {
-		return t.conf.Latch.Err()
+	if latch := s.tree.conf.Latch; latch.Err() != nil || !s.acquireSlot() {
+		return latch.Err()
 	}
+	return s.runInSlot(pick)
+}
+
+// runInSlot is run with a slot taken, which it gives back.
+func (s *scheduler) runInSlot(pick func() *compaction) error {
+	t := s.tree
 	defer func() { <-slots }()
 	if stalled.Load() > 0 && len(t.tables(0)) <= l0Urgent {
 		return errYield

@@ -15,6 +15,17 @@ import (
 
 func always() bool { return true }
 
+// during returns an idle function that calls do once, in the middle of a step.
+func during(do func()) func() bool {
+	calls := 0
+	return func() bool {
+		if calls++; calls == 3 {
+			do()
+		}
+		return true
+	}
+}
+
 // flushText adds a table of about so many KiB that compress, spread over the same range each time.
 func (f *fixture) flushText(kib int) {
 	var writes []memtable.Write
@@ -107,10 +118,48 @@ func TestShrinkLeavesTablesAlone(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	check(t, f.Shrink(ctx, 0, func() bool { cancel(); return true }))
+	check(t, f.Shrink(ctx, 0, during(cancel)))
 	f.expectCodecs(sstable.Snappy)
 	if files, _ := filepath.Glob(filepath.Join(f.conf.Dir, "*.sst")); len(files) != 2 || f.conf.Latch.Err() != nil {
 		t.Errorf("an interrupted shrink leaves %d files, and the error %v", len(files), f.conf.Latch.Err())
 	}
 	f.expectRows()
+}
+
+func TestShrinkGivesWay(t *testing.T) {
+	for name, begin := range map[string]func(f *fixture) (idle func() bool){
+		"all slots are taken": func(f *fixture) func() bool {
+			for range cap(slots) {
+				slots <- struct{}{}
+				f.t.Cleanup(func() { <-slots })
+			}
+			return always
+		},
+		"another tree waits": func(f *fixture) func() bool {
+			return during(func() {
+				queued.Add(1)
+				f.t.Cleanup(func() { queued.Add(-1) })
+			})
+		},
+		"its own compaction is due": func(f *fixture) func() bool {
+			f.setTrigger(2)
+			return during(func() { f.flushText(1) })
+		},
+		"clients return": func(*fixture) func() bool {
+			idle := true
+			step := during(func() { idle = false })
+			return func() bool { return step() && idle }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := open(t, t.TempDir())
+			f.flushText(4096)
+			check(t, f.Shrink(t.Context(), 0, begin(f)))
+			f.expectCodecs(sstable.Snappy)
+			if begun := name != "all slots are taken"; begun == f.scheduler.shrinkAt.IsZero() {
+				t.Errorf("the next try is at %v", f.scheduler.shrinkAt)
+			}
+			f.expectRows()
+		})
+	}
 }
