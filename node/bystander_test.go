@@ -2,17 +2,17 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
-// pooledScripts needs enough clients to share attempts.
-const pooledScripts = "small scripts with an undeclared key"
+type access struct{ name, operation string }
 
 // waysOfAccess has an operation for each way to read or write. In it, "~" begins a key of the client's
 // own, and "@x" is group 2 for the bystanders and group 3 for those in trouble.
-var waysOfAccess = []struct{ name, operation string }{
+var waysOfAccess = []access{
 	{"batch", "SET ~a@x x"},
 	{"rounds", "SET ~a@1 x; SET ~b@x x; GET ~a@1"},
 	{"wide batch", "MULTI; SET ~a@x x; INCR ~b@x; EXEC"},
@@ -25,13 +25,20 @@ var waysOfAccess = []struct{ name, operation string }{
 	{"watch", "WATCH ~a@x\nMULTI; SET ~a@x x; INCR ~b@1; EXEC"},
 	{"transaction", "SET ~a@1 x\nCOPY ~a@1 ~b@x REPLACE"},
 	{"forwarded script", "EVAL $set 1 ~a@x x"},
-	{pooledScripts, "EVAL $reach 1 ~a@1 ~b@x"},
 	{"chain of scripts", "EVAL $set 2 ~a@1 ~b@x x; EVAL $set 2 ~c@1 ~d@x x"},
 	{"blocking pop", "LPUSH ~a@x x\nBRPOP ~b@1 ~a@x 1"},
 	{"polls", "RPOP ~a@1; RPOP ~b@x"},
 	{"read", "GET ~a@x"},
 	{"read of several groups", "MGET ~a@1 ~b@x"},
 	{"reading EXEC", "MULTI; HGETALL ~a@1; HGETALL ~b@x; EXEC"},
+}
+
+// pooledScripts declare a key of group 1, and so share attempts if there are enough clients.
+var pooledScripts = access{"small scripts with an undeclared key", "EVAL $reach 1 ~a@1 ~b@x"}
+
+var scriptsOfAccess = map[string]string{
+	"set":   "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end",
+	"reach": "redis.call('set', KEYS[1], 'x') redis.call('set', ARGV[1], 'x')",
 }
 
 // All clients use the fourth node, and the faults strike the third.
@@ -58,20 +65,18 @@ func testBystanders(t *testing.T, fault string) {
 		clients = 8
 		period = 8 * time.Second
 	}
+	ways := append(slices.Clip(waysOfAccess), pooledScripts)
 	c := newVirtualCluster(t, 4, 3, replicas)
 	start := func(way, group, db int) *workload {
 		words := strings.NewReplacer("~", fmt.Sprintf("%d:%d:${client}:", way, group), "@x", fmt.Sprint("@", group))
 		clients := clients
-		if waysOfAccess[way].name == pooledScripts {
+		if ways[way] == pooledScripts {
 			clients = 12
 		}
 		return c.start(&workload{
-			operation: words.Replace(waysOfAccess[way].operation),
-			scripts: map[string]string{
-				"set":   "for _, key in ipairs(KEYS) do redis.call('set', key, ARGV[1]) end",
-				"reach": "redis.call('set', KEYS[1], 'x') redis.call('set', ARGV[1], 'x')",
-			},
-			clients: clients, nodes: []int{3}, db: db, pause: 15 * time.Millisecond,
+			operation: words.Replace(ways[way].operation),
+			scripts:   scriptsOfAccess,
+			clients:   clients, nodes: []int{3}, db: db, pause: 15 * time.Millisecond,
 		})
 	}
 	troubledDB, ownDB := 0, 0
@@ -84,7 +89,7 @@ func testBystanders(t *testing.T, fault string) {
 		ownDB = roomyCache
 	}
 	var bystanders, troubled []*workload
-	for way := range waysOfAccess {
+	for way := range ways {
 		bystanders = append(bystanders, start(way, 2, ownDB))
 		troubled = append(troubled, start(way, 3, troubledDB))
 	}
@@ -96,7 +101,7 @@ func testBystanders(t *testing.T, fault string) {
 	}
 	after := rates(period, bystanders)
 	for way, w := range bystanders {
-		name := waysOfAccess[way].name
+		name := ways[way].name
 		t.Logf("%s: %.2f of the rate", name, after[way]/before[way])
 		if w.failed.Load() > 0 {
 			t.Errorf("%s: %v", name, *w.lastError.Load())
